@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,7 +14,7 @@ import (
 // AllDatabases is the Database of a user who is not bound.
 const AllDatabases = "*"
 
-// UserOptions contains the options of the verb user. An action refuses those that do not apply to it.
+// UserOptions contains the options of the verb user. The methods of [Client] refuse those that do not apply.
 type UserOptions struct {
 	// Role is read, write or admin. A new user has the role write by default. For a further token, it is an upper limit.
 	Role string
@@ -66,23 +67,77 @@ func (o UserOptions) Args(action, name string) []string {
 	return args
 }
 
-// checkedArgs refuses the options that a leader before 0.4.0 would ignore.
-func (o UserOptions) checkedArgs(action, name string) ([]string, error) {
-	args := o.Args(action, name)
-	_, _, err := ParseUserOptions(action, args[1:])
-	return args, err
+// Applicable returns the options without those that an action ignores, and a warning for each of these.
+func (o UserOptions) Applicable(action string) (_ UserOptions, warnings []string) {
+	ignores := func(given bool, key string) bool {
+		if !given || slices.Contains(userActions[action], key) {
+			return false
+		}
+		warnings = append(warnings, fmt.Sprintf("the option %s does not apply to user %s", key, action))
+		return true
+	}
+	if ignores(o.Role != "", "role") {
+		o.Role = ""
+	}
+	if ignores(o.TTL != 0, "ttl") {
+		o.TTL = 0
+	}
+	if ignores(o.Label != "", "label") {
+		o.Label = ""
+	}
+	if ignores(o.Disabled != nil, "disabled") {
+		o.Disabled = nil
+	}
+	if ignores(o.Certificate, "credential") {
+		o.Certificate = false
+	}
+	if o.Certificate && o.Label != "" {
+		o.Label, warnings = "", append(warnings, "a certificate has no label")
+	}
+	return o, warnings
+}
+
+// CheckCertificate returns an error if a further certificate would grant more than the options ask for. It always has
+// the role and the lifetime of its user, who is looked up in users. Whether the user exists is not checked.
+func (o UserOptions) CheckCertificate(name string, users []User, now time.Time) error {
+	i := slices.IndexFunc(users, func(u User) bool { return u.Name == name })
+	if i < 0 {
+		return nil
+	}
+	has, unknown := identity.ParseRole(users[i].Role)
+	wanted, invalid := identity.ParseRole(cmp.Or(o.Role, users[i].Role))
+	if err := cmp.Or(unknown, invalid); err != nil {
+		return err
+	}
+	end, endless := time.Parse(time.RFC3339, users[i].Expires)
+	if wanted < has || o.TTL != 0 && o.TTL != Never && (endless != nil || end.After(now.Add(o.TTL))) {
+		return errors.New("a certificate has the role and the lifetime of its user: " +
+			"create a token instead, or add another user with these options")
+	}
+	return nil
+}
+
+// check also refuses the options that a leader would ignore, because a method has no place for a warning.
+func (o UserOptions) check(action, name string) error {
+	_, _, err := ParseUserOptions(action, o.Args(action, name)[1:])
+	if _, warnings := o.Applicable(action); err == nil && warnings != nil {
+		return fmt.Errorf("%s, and nothing was changed", warnings[0])
+	}
+	return err
 }
 
 // ParseUserOptions is the inverse of [UserOptions.Args]. args are those after the action: a name, unless the action is
-// list, and options of the form key=value. It does not check names.
+// list, and options of the form key=value. It does not check names. The last value of an option applies. One that the
+// action does not use is refused only if it is a restriction; [UserOptions.Applicable] finds the others.
 func ParseUserOptions(action string, args []string) (name string, o UserOptions, err error) {
 	keys, known := userActions[action]
+	isDatabase := func(arg string) bool { return strings.HasPrefix(arg, "database=") }
 	switch {
 	case !known:
 		return "", o, fmt.Errorf("%.64q is not an action of user: use list, add, set, token, tokens, revoke or remove",
 			action)
-	case action == "list" && len(args) > 0:
-		return "", o, errors.New("user list takes no name and no option: it shows all users with their databases")
+	case action == "list" && slices.ContainsFunc(args, isDatabase):
+		return "", o, errors.New("user list takes no database: it shows all users with their databases")
 	case action == "list":
 		return "", o, nil
 	case len(args) == 0:
@@ -95,12 +150,13 @@ func ParseUserOptions(action string, args []string) (name string, o UserOptions,
 		if err := o.set(key, value); err != nil {
 			return "", o, err
 		}
+		selects := key == "id" || key == "database" && action != "add" || key == "label" && action == "revoke"
 		switch earlier, repeated := given[key]; {
 		case key == "database" && action == "set":
 			return "", o, fmt.Errorf("the database of a user cannot be changed: remove %s, and add the user again", name)
-		case !slices.Contains(keys, key):
+		case selects && !slices.Contains(keys, key):
 			return "", o, fmt.Errorf("the option %s does not apply to user %s, and nothing was changed", key, action)
-		case repeated && earlier != value:
+		case selects && repeated && earlier != value:
 			return "", o, fmt.Errorf("the option %s has two values: give one", key)
 		}
 		given[key] = value
@@ -110,11 +166,9 @@ func ParseUserOptions(action string, args []string) (name string, o UserOptions,
 	switch {
 	case action == "revoke" && (hasID || hasLabel) && !o.SelectsToken():
 		return "", o, errNoToken
-	case o.Certificate && o.Label != "":
-		return "", o, errors.New("a certificate has no label: omit the label, or create a token")
-	case o.Certificate && action == "token" && (o.Role != "" || o.TTL != 0 && o.TTL != Never):
-		return "", o, errors.New("a certificate has the role and the lifetime of its user: " +
-			"create a token instead, or add another user with these options")
+	case (action == "add" || action == "token") && given["disabled"] == "true":
+		return "", o, fmt.Errorf("the option disabled does not apply to user %s, whose credential would be valid: "+
+			"disable the user with user set", action)
 	}
 	return name, o, nil
 }

@@ -1,8 +1,10 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"time"
 )
 
 // Account describes the user of a session.
@@ -103,10 +105,18 @@ func (c Client) RemoveUser(ctx context.Context, name string, o UserOptions) erro
 }
 
 func (c Client) issue(ctx context.Context, action, name string, o UserOptions) (string, error) {
-	args, err := o.checkedArgs(action, name)
-	if err != nil {
+	if err := o.check(action, name); err != nil {
 		return "", err
 	}
+	if o.Certificate && action == "token" && (o.Role != "" || o.TTL != 0) {
+		// A leader of 0.4.0 refuses these options, and an earlier one ignores them.
+		users, err := c.Users(ctx)
+		if err := cmp.Or(err, o.CheckCertificate(name, users, time.Now())); err != nil {
+			return "", err
+		}
+		o.Role, o.TTL = "", 0
+	}
+	args := o.Args(action, name)
 	if o.Certificate {
 		issued, err := queryOne[IssuedCertificate](ctx, c, "user", args...)
 		return issued.PEM, err
@@ -116,9 +126,9 @@ func (c Client) issue(ctx context.Context, action, name string, o UserOptions) (
 }
 
 func (c Client) changeUser(ctx context.Context, action, name string, o UserOptions) error {
-	args, err := o.checkedArgs(action, name)
+	err := o.check(action, name)
 	if err == nil {
-		_, err = c.Visit(ctx, "user", args, nil)
+		_, err = c.Visit(ctx, "user", o.Args(action, name), nil)
 	}
 	return err
 }

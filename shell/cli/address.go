@@ -18,7 +18,7 @@ func (c command) sharesAddress(flags *pflag.FlagSet) bool {
 
 // arguments returns the arguments of a command after its flags were parsed. An address among those of a client command
 // sets --addr instead. After that flag, an argument that only looks like HOST:PORT is the name of a file.
-func (c command) arguments(flags *pflag.FlagSet) (args []string, err error) {
+func (e *Environment) arguments(c command, flags *pflag.FlagSet) (args []string, err error) {
 	for i, arg := range flags.Args() {
 		selects := isAddress(arg) && (!flags.Changed("addr") || strings.HasPrefix(arg, "rsqld://"))
 		if c.args == addressUsage && i == 0 {
@@ -26,7 +26,13 @@ func (c command) arguments(flags *pflag.FlagSet) (args []string, err error) {
 		}
 		if !selects || !isClient(flags) {
 			args = append(args, arg)
-		} else if err := setOnce(flags, flags.Lookup("addr"), arg); err != nil {
+			continue
+		}
+		address := flags.Lookup("addr")
+		if c.sharesAddress(flags) && address.Changed && address.Value.String() != arg {
+			return nil, usageError("the command line has two addresses: give one of them")
+		}
+		if err := e.setFlag(flags, address, arg); err != nil {
 			return nil, asUsage(err)
 		}
 	}

@@ -51,6 +51,7 @@ type rollout struct {
 var errOutcomeUnknown = errors.New("the script may have been committed")
 
 func (e *Environment) sqlInAll(ctx context.Context, t target, a allDatabases, options repl.Options, list []input) (err error) {
+	t.dropInherited()
 	if selected, err := t.selected(); err != nil || selected != "" || options.KeepGoing {
 		return usageError("--all-databases excludes --keep-going and a selected database, also one in RSQLD_DATABASE or the address")
 	}

@@ -63,16 +63,21 @@ func archiveCommand() command {
 			o.store.flags(flags)
 			t.flags(flags)
 			flags.Var((*nonEmpty)(&t.database), "database", "restore the database `NAME` (default: that of a bound user, else default; all of them with --data)")
-			onlyWith(flags, "restore", "time", "index", "output", "data", "keep-tokens", "database", "into", "allow-suspect")
-			onlyWith(flags, "verify", "accept-gaps-before")
-			onlyWith(flags, "verify,restore", "work")
-			onlyWith(flags, "list,verify,restore", "epoch", "archive-key", "archive-credentials", "archive-addressing",
+			usedBy(flags, "restore", "time", "index", "output", "data", "keep-tokens", "database")
+			onlyWith(flags, "restore", "into", "allow-suspect")
+			usedBy(flags, "verify", "accept-gaps-before")
+			usedBy(flags, "verify,restore", "work")
+			usedBy(flags, "list,verify,restore", "epoch", "archive-key", "archive-credentials", "archive-addressing",
 				"archive-encryption")
 			return func(ctx context.Context, e *Environment, args []string) error {
 				if len(args) > 1 && strings.HasPrefix(args[1], "file:") &&
 					onCommandLine(flags, "archive-credentials", "archive-addressing", "archive-encryption") {
-					return usageError("--archive-credentials, --archive-addressing and --archive-encryption apply " +
-						"only to s3://; --archive-key encrypts a directory")
+					e.warnf(flagsOfS3Ignored)
+				}
+				if len(args) > 0 && args[0] == "restore" {
+					if err := checkEmptyDestination(flags, "output", "data", "into"); err != nil {
+						return err
+					}
 				}
 				return e.archive(ctx, t, &o, args)
 			}
@@ -92,6 +97,10 @@ func (e *Environment) archive(ctx context.Context, t target, o *restoreOptions, 
 	}
 	moment, err := o.target()
 	if err != nil {
+		return err
+	}
+	o.store.Logger = newLogger(e.Stderr, "warn", "text")
+	if args[1], err = o.store.plainAddress(args[1]); err != nil {
 		return err
 	}
 	store, err := o.store.open(args[1])

@@ -13,7 +13,6 @@ import (
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/shell/repl"
-	"github.com/rsqld/rsqld/transport/identity"
 )
 
 // archivedEvent is an event and the history that contains it.
@@ -65,16 +64,14 @@ func (e *Environment) selectBoundDatabase(ctx context.Context, j *archiveJob) er
 		return usageError("this replaces a whole database of the cluster at %s: confirm it with --yes, "+
 			"or use --into NAME, -o FILE or --data DIR", j.cluster.withoutToken())
 	}
-	// The restore connects again, and a pipe can be read only once.
-	if t := &j.cluster; t.token != "" {
-		t.token, err = readToken(t.token)
-	} else if t.credential != "" {
-		t.held, err = identity.LoadCredential(t.credential)
+	if err := j.cluster.loadCredential(); err != nil {
+		return err
 	}
-	if err != nil {
-		return asUsage(err)
+	j.cluster.restores = j.options.into == ""
+	if !j.cluster.restores {
+		j.cluster.inherited = notInherited // the database is only the source
 	}
-	if isChosen {
+	if isChosen && j.cluster.inherited == notInherited {
 		return nil
 	}
 	cluster, session, err := e.dial(ctx, j.cluster)

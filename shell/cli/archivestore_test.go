@@ -30,6 +30,8 @@ func TestArchiveFlags(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Setenv("AWS_ENDPOINT_URL", "")
+	t.Setenv("AWS_ENDPOINT_URL_S3", "")
 	dir := t.TempDir()
 	file, address := filepath.Join(dir, "keys"), "--archive=file://"+filepath.ToSlash(dir)
 	if err := os.WriteFile(file, []byte(key+"\r\n"), 0o600); err != nil {
@@ -48,19 +50,25 @@ func TestArchiveFlags(t *testing.T) {
 		{[]string{address, "--archive-key=@" + file + ".missing"}, "keys.missing"},
 		{[]string{address, "--archive-key=@" + dir}, "reading the keys"},
 		{[]string{"--archive-key=@" + file}, "add --archive"},
-		{[]string{address + "?key=" + secret}, "no options"},
-		{[]string{"--archive=file://id:" + secret + "@/x"}, "no credentials"},
+		{[]string{address + "?key=" + secret}, "have no effect"},
+		{[]string{address + "?endpoint=" + secret}, "set AWS_ENDPOINT_URL"},
+		{[]string{"--archive=file://id:" + secret + "@/x"}, "have no effect"},
 		{[]string{"--archive=file://id:" + secret + "/@/x"}, "is neither"},
 	} {
 		var o archiveOptions
-		var config db.Config
+		var log strings.Builder
+		config := db.Config{Logger: newLogger(&log, "warn", "text")}
 		flags := pflag.NewFlagSet("start", pflag.ContinueOnError)
 		o.flags(flags)
 		if err := flags.Parse(test.args); err != nil {
 			t.Fatal(err)
 		}
 		err := o.configure(&config)
-		if got := fmt.Sprintf("%T %v", config.Archive, err); !strings.Contains(got, test.want) || strings.Contains(got, secret) {
+		got := fmt.Sprintf("%T %v %s", config.Archive, err, &log)
+		if err == nil {
+			got += o.address // the node prints it
+		}
+		if !strings.Contains(got, test.want) || strings.Contains(got, secret) {
 			t.Errorf("%v: %s", test.args, got)
 		}
 	}

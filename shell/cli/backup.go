@@ -24,7 +24,7 @@ func backupCommand() command {
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {
 				if *all {
-					if err := checkAll(t, args, "backup"); err != nil {
+					if err := checkAll(&t, args, "backup"); err != nil {
 						return err
 					}
 					if *local {
@@ -54,10 +54,11 @@ func backupCommand() command {
 }
 
 // checkAll checks the arguments of backup or restore with --all.
-func checkAll(t target, args []string, command string) error {
+func checkAll(t *target, args []string, command string) error {
 	if len(args) == 0 || args[0] == "-" || args[0] == "" {
 		return usageError("no directory given; usage: rsqld %s --all DIR", command)
 	}
+	t.dropInherited()
 	if selected, err := t.selected(); err != nil || selected != "" {
 		return usageError("--all excludes a selected database, also one in RSQLD_DATABASE or the address")
 	}

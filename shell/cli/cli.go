@@ -134,7 +134,7 @@ func checkAction(args []string, usage string, actions []string) error {
 func (e *Environment) run(c command, args []string) error {
 	flags, act := c.flags()
 	err := flags.ParseAll(normalize(flags, args), func(flag *pflag.Flag, value string) error {
-		return setOnce(flags, flag, value)
+		return e.setFlag(flags, flag, value)
 	})
 	if errors.Is(err, pflag.ErrHelp) {
 		printHelp(e.Stdout, c)
@@ -143,10 +143,10 @@ func (e *Environment) run(c command, args []string) error {
 	if err != nil {
 		return flagError(flags, err)
 	}
-	if args, err = c.arguments(flags); err != nil {
+	if args, err = e.arguments(c, flags); err != nil {
 		return err
 	}
-	if err := c.restrictFlags(flags, args); err != nil {
+	if err := e.restrictFlags(c, flags, args); err != nil {
 		return err
 	}
 	visible := visibleSecrets(flags)
@@ -154,6 +154,9 @@ func (e *Environment) run(c command, args []string) error {
 		return err
 	}
 	e.warnVisible(flags, visible)
+	if isClient(flags) {
+		fmt.Fprint(e.Stderr, selectionOf(flags).notes)
+	}
 	if len(args) > c.most {
 		return usageError("unexpected argument %q; usage: %s", args[c.most], usageLine(c))
 	}

@@ -54,8 +54,7 @@ func connect(t target) (cluster, error) {
 	return &driverCluster{config: config, connectors: map[string]*driver.Connector{}}, nil
 }
 
-// identify sets the credential. It replaces that of a data source name, which selectTarget permits only for one from
-// the environment.
+// identify sets the credential. It replaces that of a data source name.
 func (t target) identify(config *driver.Config) (err error) {
 	switch {
 	case t.held != nil:

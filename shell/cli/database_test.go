@@ -182,8 +182,6 @@ func testBoundUser(o operator) {
 	o.prints("sql --cred "+certificate+readName, "blog\n")
 	o.must("user token ann -o " + certificate)
 	o.prints("sql --cred "+certificate+readName, "shop\n")
-	o.fails("user add joe -o "+file, 2, "replaces only a credential")
-	o.fails("user token ann -o "+writeFile(o.T, o.TempDir(), "notes", "text"), 2, "replaces only a credential")
 	o.fails("user add joe -o "+o.TempDir(), 2, "not a regular file")
 	if name := nameInFile(o.T, file); name != "shop" {
 		o.Errorf("the backup contains %q", name)
@@ -192,10 +190,11 @@ func testBoundUser(o operator) {
 }
 
 func testSet(o operator) {
-	const off, refusal = "sql.foreign_keys=off", "not one of its settings"
+	const off, warning = "sql.foreign_keys=off", "sql.foreign_keys applies to the whole cluster"
 	dsn := " --addr rsqld://" + o.cluster.Address(1) + "/shop "
-	o.fails(`sql -c ".use shop" -c ".set `+off+`"`, 1, refusal)
-	o.fails("set"+dsn+"sql.foreign_keys.shop=off "+off, 1, refusal)
+	mustContain(o.T, o.command(`sql -c ".use shop" -c ".set `+off+`"`).output(o.T, 0), warning)
+	mustContain(o.T, o.command("set"+dsn+"sql.foreign_keys=on "+off).output(o.T, 0), warning, "two values")
+	o.prints(`sql -c "pragma foreign_keys"`, "0\n")
 	w := o.command("set sql.foreign_keys=on") // scripts of earlier releases do this with the variable set
 	w.variables["RSQLD_DATABASE"] = "shop"
 	w.expect(o.T, 0, "setting,value\nsql.foreign_keys,on\n", "")

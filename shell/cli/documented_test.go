@@ -84,7 +84,7 @@ func parseDocumented(args []string) error {
 	if err := flags.Parse(normalize(flags, args)); err != nil {
 		return flagError(flags, err)
 	}
-	if args, err = c.arguments(flags); err != nil {
+	if args, err = newWorld().arguments(c, flags); err != nil {
 		return err
 	}
 	rest := slices.DeleteFunc(args, func(arg string) bool { return arg == "…" })

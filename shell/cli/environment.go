@@ -99,7 +99,7 @@ func (e *Environment) untilSignal(parent context.Context, cause error, signals .
 // requireYes asks the user to type the word yes, and returns an error for any other answer.
 func (e *Environment) requireYes() error {
 	fmt.Fprint(e.Stdout, "Type yes to continue: ")
-	answer, err := bufio.NewReader(e.Stdin).ReadString('\n')
+	answer, err := e.readAnswer()
 	if err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("reading the answer: %w", err)
 	}
@@ -107,6 +107,16 @@ func (e *Environment) requireYes() error {
 		return errors.New("nothing was changed")
 	}
 	return nil
+}
+
+// readAnswer returns a line of Stdin, or the beginning of one that is too long for an answer.
+func (e *Environment) readAnswer() (string, error) {
+	return bufio.NewReader(io.LimitReader(e.Stdin, 4096)).ReadString('\n')
+}
+
+// warnf prints a warning about input that the command accepts.
+func (e *Environment) warnf(format string, args ...any) {
+	fmt.Fprintln(e.Stderr, "warning:", repl.Visible(fmt.Sprintf(format, args...)))
 }
 
 func (e *Environment) env(name string) string {

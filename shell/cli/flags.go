@@ -45,6 +45,46 @@ func takesValue(flags *pflag.FlagSet, name string) bool {
 	return flag != nil && flag.NoOptDefVal == ""
 }
 
+// mayBeEmpty contains the flags of clients whose commands decide what an empty value means.
+var mayBeEmpty = []string{"token", "cred", "label", "output", "data", "archive-key"}
+
+// overridden is the annotation of a flag that has several values on the command line.
+const overridden = "overridden"
+
+// setFlag sets a flag of the command line. The last value applies, so that a script can override that of a wrapper, and
+// an empty text means the default. Clients warn of both, without the values, which may be secrets.
+func (e *Environment) setFlag(flags *pflag.FlagSet, flag *pflag.Flag, value string) error {
+	_, isList := flag.Value.(commaList)
+	differs := flag.Changed && flag.Value.String() != value && !isList
+	if err := flags.Set(flag.Name, value); err != nil || !isClient(flags) || flag.Value.Type() != "string" {
+		return err
+	}
+	if differs {
+		annotate(flags, flag.Name, overridden)
+		e.warnf("the command line has two values for --%s, and the last one applies", flag.Name)
+	}
+	if value == "" && !slices.Contains(mayBeEmpty, flag.Name) {
+		e.warnf("--%s is empty, so its default applies", flag.Name)
+	}
+	return nil
+}
+
+// hasValue reports whether one of the flags has a text.
+func hasValue(flags *pflag.FlagSet, names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return flags.Lookup(name).Value.String() != "" })
+}
+
+// checkEmptyDestination returns an error if the command line has flags for a destination, and all are empty. A script
+// with an unset variable would otherwise restore the running cluster, or print a secret.
+func checkEmptyDestination(flags *pflag.FlagSet, names ...string) error {
+	for _, name := range names {
+		if onCommandLine(flags, name) && !hasValue(flags, names...) {
+			return usageError("--%s must not be empty: give it a value, or omit it", name)
+		}
+	}
+	return nil
+}
+
 // flagError returns an error of one line for an invalid flag.
 func flagError(flags *pflag.FlagSet, err error) error {
 	var unknown *pflag.NotExistError
@@ -124,7 +164,7 @@ func fillFlags(flags *pflag.FlagSet, lookup func(string) (string, bool), config 
 	var failed error
 	var selected choices
 	if isClient(flags) {
-		selected, failed = selectTarget(flags, lookup)
+		selected, failed = selectionOf(flags).selectTarget(flags, lookup)
 	}
 	flags.VisitAll(func(flag *pflag.Flag) {
 		name, has := variableOf(flag)

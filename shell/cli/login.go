@@ -29,8 +29,11 @@ func loginCommand() command {
 			withoutVariables(flags, "list", "use")
 			return func(ctx context.Context, e *Environment, args []string) error {
 				explicit := onCommandLine(flags, "addr", "token", "cred")
+				if (*list || *use) && explicit {
+					e.warnf("--addr, --token and --cred have no effect with --list and --use")
+				}
 				switch {
-				case *list && (*use || len(args) > 0), *use && len(args) == 0, (*list || *use) && explicit:
+				case *list && (*use || len(args) > 0), *use && len(args) == 0:
 					return usageError("usage: rsqld login --list, or rsqld login --use NAME")
 				case *list:
 					return e.listLogins()
@@ -79,8 +82,8 @@ func (e *Environment) login(ctx context.Context, t target, name string, explicit
 	me, err := e.accountOf(ctx, stored)
 	former, missing := e.logins.load(name) // a damaged one is replaced too
 	if err == nil && missing == nil && !explicit && !e.renews(ctx, former, stored, me) {
-		return usageError("the login %s has another address or user than the RSQLD_ variables: "+
-			"`rsqld login --use %[1]s` selects it, and --addr or --token on the command line replaces it", name)
+		e.warnf("the login %s had another address or user than the RSQLD_ variables, which replace it; "+
+			"`rsqld login --use NAME` only selects a login", name)
 	}
 	if err == nil {
 		err = e.logins.store(name, stored)
@@ -120,6 +123,9 @@ func (e *Environment) renews(ctx context.Context, former, next login, me control
 
 // newLogin returns the address and the credential of the flags. It copies the content of files.
 func newLogin(t target) (stored login, err error) {
+	if t.badUser != nil {
+		return stored, t.badUser
+	}
 	if t.token == "" && t.credential == "" && !t.hasCredentialInAddress() {
 		return stored, usageError("no credential given; usage: rsqld login NAME --addr HOST:PORT,... --token @FILE, or --cred FILE; @- is stdin")
 	}

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"io/fs"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 
+	"github.com/rsqld/rsqld/db/userfile"
 	"github.com/rsqld/rsqld/transport/client"
 )
 
@@ -24,7 +24,7 @@ func (l logins) hostsPath(name string) string { return filepath.Join(string(l), 
 
 // recallHosts tells the driver where the nodes of a login were reached.
 func (l logins) recallHosts(name string) {
-	text, _ := os.ReadFile(l.hostsPath(name)) // it is only a cache, which keepHosts replaces
+	text, _ := userfile.ReadFile(l.hostsPath(name)) // it is only a cache, which keepHosts replaces
 	for line := range strings.Lines(string(text)) {
 		address, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
 		if ip, err := netip.ParseAddr(rest); err == nil {
@@ -45,7 +45,8 @@ func (l logins) keepHosts(name string) error {
 			fmt.Fprintln(&text, address, ip)
 		}
 	}
-	if before, _ := os.ReadFile(l.hostsPath(name)); string(before) == text.String() { // as in recallHosts
+	before, err := userfile.ReadFile(l.hostsPath(name))
+	if (err == nil || errors.Is(err, fs.ErrNotExist)) && string(before) == text.String() {
 		return nil
 	}
 	err = replaceFile(l.hostsPath(name), text.String())

@@ -25,3 +25,18 @@ func TestLoginKeepsHosts(t *testing.T) {
 		t.Errorf("the driver knows %v (%v)", client.Worked("db.invalid:4001"), err)
 	}
 }
+
+func TestHugeHostsFile(t *testing.T) {
+	stored := logins(t.TempDir())
+	if err := stored.store("prod", login{Address: "huge.invalid:4001", Token: "t"}); err != nil {
+		t.Fatal(err)
+	}
+	path := writeFile(t, string(stored), "prod"+hostsSuffix, strings.Repeat("huge.invalid:4001 127.0.0.9\n", 1<<16))
+	stored.recallHosts("prod")
+	if err := stored.keepHosts("prod"); err != nil {
+		t.Fatal(err)
+	}
+	if text, err := os.ReadFile(path); err != nil || len(text) > 0 {
+		t.Errorf("the file was read or kept: it has %d bytes (%v)", len(text), err)
+	}
+}

@@ -24,6 +24,8 @@ func (e *Environment) resolve(t target) (_ target, err error) {
 	given := t.held != nil || t.token != "" || t.credential != "" || t.hasCredentialInAddress()
 	switch {
 	case t.isResolved:
+	case t.badUser != nil:
+		return t, t.badUser
 	case t.login != "":
 		t, err = e.withLogin(t, t.login)
 	case given:

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -18,7 +17,7 @@ func restoreCommand() command {
 		name: "restore", args: "FILE|- | --all DIR", most: 1,
 		summary: "replace the whole content of a database by a SQLite file or a dump, or restore a backup of all",
 		define: func(flags *pflag.FlagSet) action {
-			t := target{leader: true} // avoids that another node relays the file
+			t := target{leader: true, restores: true} // no other node should relay the file
 			yes := flags.Bool("yes", false, "do not ask")
 			var all restoreAll
 			all.flags(flags)
@@ -26,7 +25,7 @@ func restoreCommand() command {
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {
 				if all.enabled {
-					if err := checkAll(t, args, "restore"); err != nil {
+					if err := checkAll(&t, args, "restore"); err != nil {
 						return err
 					}
 				}
@@ -76,7 +75,7 @@ func (e *Environment) confirm(ctx context.Context, question string) (bool, error
 	fmt.Fprint(e.Stderr, question)
 	answers := make(chan string, 1)
 	go func() {
-		line, _ := bufio.NewReader(e.Stdin).ReadString('\n') // the end of the input means no
+		line, _ := e.readAnswer() // the end of the input means no
 		answers <- line
 	}()
 	select {

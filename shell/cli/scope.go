@@ -12,14 +12,31 @@ import (
 const (
 	flagActions     = "actions"
 	variableActions = "actions of the variable"
+	strictFlag      = "refused by other actions"
 )
 
-// onlyWith declares the actions, separated by commas, that use some flags. Any other action refuses such a flag, and
-// ignores its variable, which may be meant for another call. The empty action is the command without one.
-func onlyWith(flags *pflag.FlagSet, actions string, names ...string) {
+// variablesFor declares the actions, separated by commas, that read the variables of some flags. Any other action
+// ignores them, because they may be meant for another call. The empty action is the command without one.
+func variablesFor(flags *pflag.FlagSet, actions string, names ...string) {
+	for _, name := range names {
+		annotate(flags, name, variableActions, strings.Split(actions, ",")...)
+	}
+}
+
+// usedBy declares the actions that use some flags and their variables. Any other action warns of such a flag.
+func usedBy(flags *pflag.FlagSet, actions string, names ...string) {
+	variablesFor(flags, actions, names...)
 	for _, name := range names {
 		annotate(flags, name, flagActions, strings.Split(actions, ",")...)
-		annotate(flags, name, variableActions, strings.Split(actions, ",")...)
+	}
+}
+
+// onlyWith declares the actions that use some flags and their variables. Any other action refuses such a flag, so no
+// release may have accepted it there.
+func onlyWith(flags *pflag.FlagSet, actions string, names ...string) {
+	usedBy(flags, actions, names...)
+	for _, name := range names {
+		annotate(flags, name, strictFlag)
 	}
 }
 
@@ -29,8 +46,8 @@ func annotate(flags *pflag.FlagSet, name, key string, values ...string) {
 	}
 }
 
-// restrictFlags applies the declarations of onlyWith, before the environment has set any flag.
-func (c command) restrictFlags(flags *pflag.FlagSet, args []string) (err error) {
+// restrictFlags applies these declarations, before the environment has set any flag.
+func (e *Environment) restrictFlags(c command, flags *pflag.FlagSet, args []string) (err error) {
 	if len(args) == 0 || !slices.Contains(c.actions, args[0]) {
 		return nil // the command reports it
 	}
@@ -38,9 +55,14 @@ func (c command) restrictFlags(flags *pflag.FlagSet, args []string) (err error) 
 		actions, restricted := flag.Annotations[flagActions]
 		if restricted && flag.Changed && !slices.Contains(actions, args[0]) {
 			users := cmp.Or(strings.Join(actions, ", "), "a new "+c.name)
-			err = cmp.Or(err, usageError("--%s applies to %s, not to %s", flag.Name, users, args[0]))
+			misplaced := usageError("--%s applies to %s, not to %s", flag.Name, users, args[0])
+			if _, isStrict := flag.Annotations[strictFlag]; isStrict && flag.Value.String() != flag.DefValue {
+				err = cmp.Or(err, misplaced)
+			} else {
+				e.warnf("%v", misplaced)
+			}
 		}
-		if restricted && !slices.Contains(flag.Annotations[variableActions], args[0]) {
+		if readers, has := flag.Annotations[variableActions]; has && !slices.Contains(readers, args[0]) {
 			withoutVariables(flags, flag.Name)
 		}
 	})

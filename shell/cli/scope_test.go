@@ -57,7 +57,7 @@ func TestEachOptionCounts(t *testing.T) {
 				}
 			})
 			if got := strings.Join(ignored, " "); got != laterFlags[name] {
-				t.Errorf("%s accepts %q without an effect, want %q: see onlyWith", name, got, laterFlags[name])
+				t.Errorf("%s accepts %q without an effect, want %q: see usedBy", name, got, laterFlags[name])
 			}
 		}
 	}

@@ -38,8 +38,8 @@ var ways = []way{
 	}},
 }
 
-// TestSelection names one site in each way, and another one in each other way. The higher rank wins, and equal ranks are
-// an error. A node's variable changes nothing.
+// TestSelection names one site in each way, and another one in each other way. The higher rank wins. A node's
+// variable changes nothing.
 func TestSelection(t *testing.T) {
 	stored, a, b := logins(t.TempDir()), newOperator(t, 0), newOperator(t, 0)
 	command := func(args ...string) *world {
@@ -58,18 +58,14 @@ func TestSelection(t *testing.T) {
 	for _, other := range []site{newSite(a, "neighbour"), newSite(b, "distant")} {
 		for _, first := range ways {
 			for _, second := range ways {
-				if second.rank > first.rank || second.name == first.name && first.rank < 2 {
+				if second.rank >= first.rank {
 					continue
 				}
 				for _, args := range [][]string{{"sql", "-c", "select quote(x) from t"}, {"dump"}} {
 					w := command(args...)
 					second.apply(w, other)
 					first.apply(w, mine)
-					want, says := 0, "'mine'"
-					if first.rank == second.rank {
-						want, says = 2, "give one of them"
-					}
-					if got := w.output(t, want); !strings.Contains(got, says) {
+					if got := w.output(t, 0); !strings.Contains(got, "'mine'") {
 						t.Errorf("%s with %s against %s of %s: %s", args[0], first.name, second.name, other.name, got)
 					}
 				}
@@ -81,7 +77,7 @@ func TestSelection(t *testing.T) {
 	command("user", "remove", "distant").expect(t, 1, "", "bound to the database")
 	w := command("login", "mine")
 	w.variables = map[string]string{"RSQLD_ADDR": mine.address, "RSQLD_CRED": a.cluster.Credential()}
-	w.expect(t, 2, "", "`rsqld login --use mine` selects it")
+	w.expect(t, 0, "", "warning: the login mine had another address or user")
 	command("logout").output(t, 0)
 	mustContain(t, command("user", "list").output(t, 0), "distant") // the keys of the node are the last resort
 }
@@ -95,7 +91,7 @@ func TestSelectionOfDatabase(t *testing.T) {
 		w.variables[variable[0]] = variable[1]
 		w.expect(t, 0, "a\n", "")
 	}
-	o.fails("dump --database a --database b", 2, "two values for --database")
+	o.command("sql --database a --database b"+readName).expect(t, 0, "b\n", "two values for --database")
 	o.fails("dump --database a "+dsn+"b", 2, "give one of them")
 }
 
@@ -127,13 +123,13 @@ func TestAmbiguousCommands(t *testing.T) {
 	for _, c := range []struct{ variables, line, says string }{
 		{"", restore + "--output=", "--output must not be empty"},
 		{"", restore + "--data=", "--data must not be empty"},
-		{"", restore + "--time=", "--time must not be empty"},
-		{"", "user token ann --ttl=", "--ttl must not be empty"},
-		{"", "user add ann --role read --role admin", "two values for --role"},
-		{"", "user revoke ann --label a --label b", "two values for --label"},
+		{"", "user add ann --output=", "--output must not be empty"},
+		{"", "user add ann --disable", "would be valid"},
+		{"", "user revoke ann --label a --label b", "give one --label"},
+		{"", "nodes --login a --token b", "give one of them"},
+		{"", "dump rsqld://a:4001 rsqld://b:4001", "give one of them"},
 		{"TOKEN=", "nodes", "is empty"},
 		{"ADDR=rsqld://db:4001?cred=admin.pem", "nodes --token=", "is empty"},
-		{"ADDR=db:4001 DATA=new", restore, "RSQLD_DATA selects a new directory"},
 	} {
 		t.Run(c.line, func(t *testing.T) {
 			w := newWorld(strings.Fields(c.line)...)
@@ -144,6 +140,63 @@ func TestAmbiguousCommands(t *testing.T) {
 			}
 			w.expect(t, 2, "", c.says)
 		})
+	}
+}
+
+func TestCredentialsOfOneRank(t *testing.T) {
+	o := newOperator(t, 0)
+	o.withDatabases("default", "a", "b")
+	a, _ := o.must("user add a --database a")
+	b, _ := o.must("user add b --database b")
+	a, b = strings.TrimSpace(a), strings.TrimSpace(b)
+	dsn, cred := "rsqld://"+a+"@"+o.cluster.Address(1), " --cred "+o.cluster.Credential()
+	for flags, want := range map[string]string{
+		"--token " + b + cred: "b\n", dsn + " --token " + b: "b\n", dsn + cred: "default\n",
+	} {
+		o.command("sql "+flags+readName).expect(t, 0, want, "note: the credential of --")
+	}
+	for token, want := range map[string]string{"": "default\n", b: "b\n"} {
+		for address, says := range map[string]string{"": "note: the credential of RSQLD_", o.cluster.Address(1): ""} {
+			w := o.command("sql " + address + readName)
+			w.variables["RSQLD_ADDR"], w.variables["RSQLD_TOKEN"] = dsn, token
+			w.expect(t, 0, want, says)
+		}
+	}
+
+	data := filepath.Dir(o.cluster.Credential())
+	o.must("user list --login missing --token " + a + " --data " + data)
+	for line, code := range map[string]int{"user list": 0, "user list --token " + a: 1, "token list": 1} {
+		w := o.command(line)
+		w.variables["RSQLD_TOKEN"], w.variables["RSQLD_DATA"] = a, data
+		w.output(t, code)
+	}
+}
+
+// Scripts pass unset variables, override the flags of wrappers, and share flags between actions.
+func TestFlagsWithWarnings(t *testing.T) {
+	for _, c := range []struct{ line, sent, says string }{
+		{"user token ann --ttl=", "user token ann", "--ttl is empty"},
+		{"user add ann --role admin --role read", "user add ann role=read", "two values for --role"},
+		{"user remove ann --role read", "user remove ann", "role does not apply"},
+		{"user list ann --ttl 1h", "user list", "shows all users"},
+		{"token list --learner=false", "token list", "--learner applies to"},
+		{"archive key --work w --token=", "", "--work applies to"},
+		{"login --list --addr db:4001", "", "no effect"},
+	} {
+		w := newWorld(strings.Fields(c.line)...)
+		mustContain(t, w.output(t, 0), "warning: ", c.says)
+		if got := strings.Join(w.cluster.control, ";"); got != c.sent {
+			t.Errorf("%s sends %q", c.line, got)
+		}
+	}
+}
+
+func TestNewDirectoryBesideAddress(t *testing.T) {
+	w, data := newWorld(), filepath.Join(t.TempDir(), "new")
+	w.variables["RSQLD_ADDR"], w.variables["RSQLD_DATA"] = "db:4001", data
+	flags, _ := archiveCommand().flags()
+	if err := fillFlags(flags, w.LookupEnv, false); err != nil || flags.Lookup("data").Value.String() != data {
+		t.Errorf("the destination is %q: %v", flags.Lookup("data").Value, err)
 	}
 }
 

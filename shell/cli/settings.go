@@ -56,6 +56,8 @@ var clusterSettings = []clusterSetting{
 	{engine.SettingVerifyInterval, "24h", "off, 1s or more", "the time between two consistency checks"},
 	{"cluster.restore_key", "on", "on, off",
 		"whether backup --all and the archive get the key that --keep-tokens needs for the shell and the Go driver"},
+	{"restore.origin" + perDatabase, "", "set by a restore",
+		"the saved database from which one was restored, so that restore --all may replace it again"},
 	{engine.SettingKeepChanges, "off", "off, 1m or more", "how long the nodes keep changed rows for the change feed"},
 	{engine.SettingMaxDatabases, "1000", "0 to 10000", "the number of databases besides default"},
 	{engine.SettingDatabaseBytes, "off", "off, 1048576 or more",

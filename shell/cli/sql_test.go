@@ -171,3 +171,26 @@ func TestColor(t *testing.T) {
 		t.Error("NO_COLOR is not respected")
 	}
 }
+
+func TestScriptEndsInTransaction(t *testing.T) {
+	o := newOperator(t, 0)
+	o.withDatabases("default")
+	rows := writeFile(t, t.TempDir(), "t.csv", "x\na\n")
+	for script, code := range map[string]int{
+		"begin; select * from t":                               0,
+		"begin immediate; pragma table_info(t)":                0,
+		"begin; delete from t; commit; savepoint s; values(1)": 0,
+		"begin; insert into t values(1); select 1":             1,
+		"begin; pragma user_version=1":                         1,
+		"begin;\n.import '" + rows + "' t":                     1,
+	} {
+		mustContain(t, o.command(`sql -c "`+script+`"`).output(t, code), "ends inside a transaction")
+	}
+}
+
+func TestBlobsInCSV(t *testing.T) {
+	o := newOperator(t, 0)
+	const query = ` -c "select x'612c62' a, quote(x'00') b, null c"`
+	o.prints("sql --format csv"+query, "a,b,c\nX'612C62',\"X'00'\",\n")
+	o.prints("sql --format rawcsv"+query, "a,b,c\n\"a,b\",X'00',\n")
+}

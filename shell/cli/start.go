@@ -107,8 +107,8 @@ func startCommand() command {
 				if len(config.Join) > 0 && config.Token == "" && config.JoinSecret == "" {
 					config.Token = e.env("RSQLD_TOKEN")
 				}
-				o.shared = sharedFlags(flags)
 				err := o.complete(&config, flags.Changed("data"))
+				o.shared = sharedFlags(flags) // complete has removed secrets from the address of the archive
 				if err == nil {
 					err = e.start(ctx, config, o)
 				}

@@ -38,6 +38,8 @@ type target struct {
 	leader     bool                 // prefer the leader
 	isEmptied  bool                 // --cred or --token was given an empty value, as from an unset variable
 	isResolved bool                 // see Environment.resolve
+	restores   bool                 // the command replaces its database
+	selection
 }
 
 // flags defines the flags that select a cluster and a user.
@@ -130,7 +132,23 @@ func (e *Environment) dial(ctx context.Context, t target) (cluster, repl.Client,
 	if t.login != "" {
 		e.keepHosts(t.login)
 	}
+	if client, err = t.guard(client); err != nil {
+		return nil, nil, errors.Join(err, cluster.Close())
+	}
 	return cluster, client, nil
+}
+
+// loadCredential reads the file of the credential for a command that connects several times, because it may be a pipe.
+func (t *target) loadCredential() (err error) {
+	if t.token != "" {
+		t.token, err = readToken(t.token)
+	} else if t.credential != "" {
+		t.held, err = identity.LoadCredential(t.credential)
+	}
+	if err != nil {
+		return asUsage(err)
+	}
+	return nil
 }
 
 // openSession opens a session within connectTimeout. The lookup of a host name has its own time.

@@ -3,10 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -51,11 +48,14 @@ func userCommand() command {
 			flags.BoolVar(&o.enable, "enable", false, "with set: accept the user again")
 			flags.StringVar(&o.data, "data", "", "use the keys in `DIR`, the data directory of a voter on this machine, instead of a credential")
 			withoutVariables(flags, "database", "id")
-			onlyWith(flags, "add,set,token", "role", "ttl")
-			onlyWith(flags, "add,token", "output", "label")
-			annotate(flags, "label", flagActions, "add", "token", "revoke") // no variable selects the token
-			onlyWith(flags, "set", "disable", "enable")
+			onlyWith(flags, "add,token", "output")
+			variablesFor(flags, "add,set,token", "role", "ttl") // control.UserOptions judges the flags
+			variablesFor(flags, "add,token", "label")
+			variablesFor(flags, "set", "disable", "enable")
 			return func(ctx context.Context, e *Environment, args []string) error {
+				if err := checkUserFlags(flags, args); err != nil {
+					return err
+				}
 				for _, name := range []string{"role", "database", "ttl", "label", "id"} {
 					// An empty label must not turn the revocation of one token into that of all.
 					if f := flags.Lookup(name); f.Value.String() != "" || name == "label" && f.Changed {
@@ -68,15 +68,33 @@ func userCommand() command {
 	}
 }
 
-func (e *Environment) user(ctx context.Context, t target, o userOptions, args []string) error {
+// checkUserFlags refuses an unknown action, and flags that would print a secret or leave a token valid by mistake.
+func checkUserFlags(flags *pflag.FlagSet, args []string) error {
 	if err := checkAction(args, "rsqld user ACTION [NAME]", userActions); err != nil {
 		return err
 	}
+	switch _, hasLabels := flags.Lookup("label").Annotations[overridden]; {
+	case args[0] == "add", args[0] == "token":
+		return checkEmptyDestination(flags, "output")
+	case args[0] == "revoke" && hasLabels:
+		return usageError("one command revokes one token: give one --label")
+	}
+	return nil
+}
+
+func (e *Environment) user(ctx context.Context, t target, o userOptions, args []string) error {
 	if args[0] != "list" && len(args) < 2 {
 		return usageError("no user given; usage: rsqld user %s NAME", args[0])
 	}
 	action := args[0]
-	name, options, err := o.parse(action, args[1:])
+	if o.disable && o.enable {
+		return usageError("--disable and --enable exclude each other")
+	}
+	args = slices.Concat(args, o.arguments())
+	name, options, err := control.ParseUserOptions(action, args[1:])
+	if err == nil && options.Database != "" && options.Database != control.AllDatabases {
+		err = repl.CheckDatabaseName(options.Database)
+	}
 	if err != nil {
 		return asUsage(err)
 	}
@@ -85,42 +103,69 @@ func (e *Environment) user(ctx context.Context, t target, o userOptions, args []
 	if action == "add" && options.Database == "" && selected != "" {
 		return usageError("RSQLD_DATABASE or the address selects %q, which binds no user: give --database, or select none for a user of all databases", selected)
 	}
-	if o.data != "" {
-		credential, address, err := db.KeyHolder(o.data)
-		if err != nil {
-			return err
-		}
-		t.held, t.data = credential, o.data
-		if t.address == "" || t.address == defaultAddress {
-			t.address = address
-		}
+	if t, err = e.userAdministrator(ctx, t, o.data); err != nil {
+		return err
 	}
-	switch {
-	case options.Certificate:
+	if options.Certificate {
 		return e.userCertificate(ctx, t, o.output, action, name, options)
-	case action == "list":
-		return e.runDot(ctx, t, ".user", action)
 	}
-	return e.runDot(ctx, t, append([]string{".user"}, options.Args(action, name)...)...)
+	return e.runDot(ctx, t, append([]string{".user"}, args...)...)
 }
 
-// parse returns the name and the options for an action.
-func (o userOptions) parse(action string, args []string) (name string, options control.UserOptions, err error) {
-	args = slices.Concat(args, o.options)
-	switch {
-	case o.disable && o.enable:
-		return "", options, errors.New("--disable and --enable exclude each other")
-	case o.output != "":
+// arguments returns all options as control.ParseUserOptions takes them.
+func (o userOptions) arguments() []string {
+	args := slices.Clone(o.options)
+	if o.output != "" {
 		args = append(args, "credential=certificate")
 	}
 	if o.disable || o.enable {
 		args = append(args, fmt.Sprint("disabled=", o.disable))
 	}
-	name, options, err = control.ParseUserOptions(action, args)
-	if err == nil && options.Database != "" && options.Database != control.AllDatabases {
-		err = repl.CheckDatabaseName(options.Database)
+	return args
+}
+
+// userAdministrator returns the target that manages users. It has the keys in data, if that is given. Those in
+// RSQLD_DATA replace a credential that cannot manage users, unless the command line names it.
+func (e *Environment) userAdministrator(ctx context.Context, t target, data string) (target, error) {
+	if data != "" {
+		return t.withKeys(data)
 	}
-	return name, options, err
+	data = e.env("RSQLD_DATA")
+	if t.isUserNamed || !hasNode(data) {
+		return t, nil
+	}
+	t, err := e.resolve(t) // so that the keys cannot lead from the cluster of a login to another one
+	if err != nil || t.data != "" {
+		return t, err
+	}
+	unreadable := t.loadCredential()
+	if unreadable == nil && e.managesUsers(ctx, t) {
+		return t, nil
+	}
+	if holder, err := t.withKeys(data); err == nil && e.managesUsers(ctx, holder) {
+		fmt.Fprintln(e.Stderr, "note: the keys in RSQLD_DATA apply, because the credential cannot manage users")
+		return holder, nil
+	}
+	return t, unreadable // the command reports why its own credential fails
+}
+
+func (e *Environment) managesUsers(ctx context.Context, t target) bool {
+	var me control.Account
+	err := e.administer(ctx, t, func(c control.Client) (err error) {
+		me, err = c.WhoAmI(ctx)
+		return err
+	})
+	return err == nil && me.Role == identity.RoleAdmin.String() && me.Database == ""
+}
+
+// withKeys replaces the credential by the keys in a data directory, and the default address by that of its node.
+func (t target) withKeys(data string) (target, error) {
+	credential, address, err := db.KeyHolder(data)
+	if t.address == "" || t.address == defaultAddress && t.login == "" {
+		t.address = address
+	}
+	t.held, t.data, t.login = credential, data, ""
+	return t, err
 }
 
 // parseTTL parses the lifetime in a flag.
@@ -130,49 +175,6 @@ func parseTTL(flag, text string) (time.Duration, error) {
 		return 0, usageError("--%s %v", flag, err)
 	}
 	return ttl, nil
-}
-
-// checkReplaceable returns an error if a file exists, and is neither empty nor a credential.
-func checkReplaceable(path string) error {
-	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	info, err := os.Stat(path)
-	switch {
-	case err != nil:
-	case !info.Mode().IsRegular():
-		err = errors.New("it is not a regular file")
-	case info.Size() > 0:
-		_, err = identity.LoadCredential(path)
-	}
-	if err != nil {
-		return usageError("--output replaces only a credential: choose another path than %s, or remove it (%w)", path, err)
-	}
-	return nil
-}
-
-// userCertificate writes a credential file that only its owner can read.
-func (e *Environment) userCertificate(
-	ctx context.Context, t target, path, action, name string, o control.UserOptions,
-) error {
-	if err := checkReplaceable(path); err != nil {
-		return err
-	}
-	return e.administer(ctx, t, func(c control.Client) error {
-		issue := c.NewCredential
-		if action == "add" {
-			issue = c.AddUser
-		}
-		text, err := issue(ctx, name, o)
-		if err != nil {
-			return err
-		}
-		if err := identity.WriteSecret(path, []byte(text)); err != nil {
-			return err
-		}
-		fmt.Fprintf(e.Stderr, "wrote %s; use it with --cred %s\n", path, path)
-		return nil
-	})
 }
 
 // readToken returns a token that is given directly or as @FILE. Lists of processes show a token that is given directly.

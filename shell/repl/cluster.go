@@ -56,17 +56,31 @@ func dotCopyable(verb string) func(context.Context, *Shell, []string) error {
 	return func(ctx context.Context, s *Shell, args []string) error { return s.copyable(ctx, verb, args) }
 }
 
-// dotSet refuses a setting of the whole cluster if the user has selected a database, and may expect that only this one changes.
+// dotSet warns of a setting of the whole cluster if the user has selected a database, and may expect that only this one
+// changes.
 func dotSet(ctx context.Context, s *Shell, args []string) error {
 	for _, arg := range args {
 		name, _, _ := strings.Cut(arg, "=")
 		namesDatabase := slices.ContainsFunc(engine.SettingsOf(""), func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 		if s.Selected && s.database() != driver.DefaultDatabase && !namesDatabase {
-			return fmt.Errorf("the database %s is selected, but %q is not one of its settings, which are %s: to change the whole "+
-				"cluster, select no database, or run .use default first", s.database(), name, strings.Join(engine.SettingsOf(s.database()), ", "))
+			s.warnf("%s applies to the whole cluster; the settings of the selected database are %s",
+				name, strings.Join(engine.SettingsOf(s.database()), ", "))
 		}
 	}
+	s.warnOfOverrides(args)
 	return s.control(ctx, "set", args...)
+}
+
+// warnOfOverrides warns of each option NAME=VALUE that replaces another value of its name.
+func (s *Shell) warnOfOverrides(options []string) {
+	values := make(map[string]string)
+	for _, option := range options {
+		name, value, _ := strings.Cut(option, "=")
+		if earlier, repeated := values[name]; repeated && earlier != value {
+			s.warnf("%s has two values, and the last one applies", name)
+		}
+		values[name] = value
+	}
 }
 
 func dotTime(ctx context.Context, s *Shell, args []string) error {

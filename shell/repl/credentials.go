@@ -2,11 +2,9 @@ package repl
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
@@ -17,7 +15,7 @@ func dotToken(ctx context.Context, s *Shell, args []string) error {
 	if len(args) > 0 && (args[0] == "list" || args[0] == "revoke") {
 		return dotControl("token", "maker", "age")(ctx, s, args)
 	}
-	options, lifetime := credentialOptions(args), time.Duration(0)
+	options := credentialOptions(args)
 	for i, option := range options {
 		text, is := strings.CutPrefix(option, "ttl=")
 		if !is || text == "never" { // the cluster explains why it refuses this one
@@ -27,11 +25,9 @@ func dotToken(ctx context.Context, s *Shell, args []string) error {
 		if err != nil {
 			return fmt.Errorf("the option ttl: %w", err)
 		}
-		if lifetime != 0 && lifetime != ttl {
-			return errors.New("the option ttl has two values: give one")
-		}
-		options[i], lifetime = "ttl="+ttl.String(), ttl // the first releases know no days
+		options[i] = "ttl=" + ttl.String() // the first releases know no days
 	}
+	s.warnOfOverrides(options)
 	return s.copyable(ctx, "token", options)
 }
 
@@ -45,7 +41,8 @@ func dotUser(ctx context.Context, s *Shell, args []string) error {
 		return err
 	}
 	first := min(2, len(args)) // option
-	name, o, err := control.ParseUserOptions(action, slices.Concat(args[1:first], credentialOptions(args[first:])))
+	options := credentialOptions(args[first:])
+	name, o, err := control.ParseUserOptions(action, slices.Concat(args[1:first], options))
 	if err != nil {
 		return err
 	}
@@ -54,12 +51,26 @@ func dotUser(ctx context.Context, s *Shell, args []string) error {
 			return fmt.Errorf("the option database: %w", err)
 		}
 	}
+	s.warnOfOverrides(options)
+	o, warnings := o.Applicable(action)
+	for _, warning := range warnings {
+		s.warnf("%s", warning)
+	}
 	switch {
 	case action == "list":
+		if len(args) > 1 {
+			s.warnf("user list takes no name and no option, and shows all users")
+		}
 		return s.control(ctx, "user", action)
 	case action == "add" && o.Database == "" && s.Selected && s.database() != driver.DefaultDatabase:
 		return fmt.Errorf("the shell uses the database %s, which binds no user: add database=%[1]s, "+
 			"or run .use default first for a user of all databases", s.database())
+	case action == "token" && o.Certificate:
+		text, err := control.New(s.Client.Control).NewCredential(ctx, name, o)
+		if err == nil {
+			fmt.Fprintln(s.Out(), text)
+		}
+		return err
 	case action != "tokens" && action != "set":
 		return s.copyable(ctx, "user", o.Args(action, name))
 	}

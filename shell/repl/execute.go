@@ -70,6 +70,8 @@ func (s *Shell) send(ctx context.Context, sql string) error {
 			fmt.Fprintln(s.Stderr, "the statement was executed; only its output is incomplete")
 		}
 	}
+	keyword := sqltext.First(sql) // printOne notes a PRAGMA that writes
+	s.noteRequest(!sqltext.IsSelect(sql) && !keyword.Is("begin", "savepoint", "release", "rollback", "pragma"))
 	s.unknown = errors.Is(err, driver.ErrOutcomeUnknown)
 	s.sayMoved()
 	return err
@@ -151,6 +153,7 @@ func (s *Shell) printOne(ctx context.Context, results Results, sql string) error
 	}
 	if results.Err() == nil && sql != "" {
 		s.count(results, rows, sql)
+		s.noteRequest(results.Done().Wrote && sqltext.First(sql).Is("pragma"))
 	}
 	return out.flush()
 }
@@ -193,13 +196,15 @@ func (s *Shell) query(ctx context.Context, level string, visit func([]any), sql 
 	return Execute(ctx, s.Client, driver.Request{SQL: sql, Args: args, Level: driver.Level(level), ReadOnly: true}, visit)
 }
 
-// write executes statements for the shell itself, all of them or none.
-func (s *Shell) write(ctx context.Context, sql string, args []any) error {
-	return Execute(ctx, s.Client, driver.Request{SQL: sql, Args: args, Atomic: true}, nil)
+// write executes a write for the shell itself.
+func (s *Shell) write(ctx context.Context, request driver.Request) error {
+	defer s.noteRequest(true)
+	return Execute(ctx, s.Client, request, nil)
 }
 
-// change is like write for one statement without a result, and returns the number of rows that it has changed.
+// change executes one statement without a result atomically, and returns the number of rows that it has changed.
 func (s *Shell) change(ctx context.Context, sql string, args []any) (rows int64, err error) {
+	defer s.noteRequest(true)
 	results, err := s.Client.Execute(ctx, driver.Request{SQL: sql, Args: args, Atomic: true})
 	if err != nil {
 		return 0, err

@@ -146,8 +146,15 @@ func (s *Shell) editText(text string) (changed string, err error) {
 	if err := s.runCommand(editor + " " + path); err != nil {
 		return "", err
 	}
-	content, err := os.ReadFile(path)
-	return strings.TrimSpace(string(content)), err
+	file, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	content, err := io.ReadAll(io.LimitReader(file, MaxStatement+1))
+	if len(content) > MaxStatement {
+		err = fmt.Errorf("the edited text has more than %d bytes: run a large script with .read", MaxStatement)
+	}
+	return strings.TrimSpace(string(content)), errors.Join(err, file.Close())
 }
 
 func dotPager(_ context.Context, s *Shell, args []string) error {

@@ -242,7 +242,7 @@ func (m *importer) create(ctx context.Context) error {
 	}
 	sql := fmt.Sprintf("CREATE TABLE %s(%s)", sqltext.QuoteName(m.order.table), strings.Join(defined, ", "))
 	m.shell.schema.stale = true
-	if err := m.shell.write(ctx, sql, nil); err != nil {
+	if err := m.shell.write(ctx, driver.Request{SQL: sql, Atomic: true}); err != nil {
 		return fmt.Errorf("creating table %s: %w", m.order.table, err)
 	}
 	return nil

@@ -8,7 +8,10 @@ import (
 )
 
 // Modes are the output modes, as accepted by .mode and --format.
-var Modes = []string{"box", "column", "csv", "excel", "html", "insert", "json", "jsonl", "line", "list", "markdown", "quote", "table", "tabs"}
+var Modes = []string{
+	"box", "column", "csv", "excel", "html", "insert", "json", "jsonl", "line", "list", "markdown", "quote", "rawcsv",
+	"table", "tabs",
+}
 
 // A renderer writes one result. The shell calls begin once, row for each row, and end once. The values of a row are
 // valid only during the call.
@@ -38,7 +41,7 @@ type layout struct {
 const nullUnset = "\x00"
 
 // headed are the modes that print a line of column names by default.
-var headed = []string{"box", "table", "column", "csv", "excel", "tabs", "quote", "markdown", "html"}
+var headed = []string{"box", "table", "column", "csv", "rawcsv", "excel", "tabs", "quote", "markdown", "html"}
 
 func (l layout) header() bool {
 	if l.headers == "auto" {
@@ -73,6 +76,8 @@ func (l layout) renderer(w *bufio.Writer, sql string) renderer {
 	switch l.mode {
 	case "csv":
 		return &separated{layout: l, w: w, field: l.csvField, comma: ","}
+	case "rawcsv":
+		return &separated{layout: l, w: w, field: l.rawCSVField, comma: ","}
 	case "excel":
 		return &excelRows{separated{layout: l, w: w, field: l.excelField, comma: ","}, l.beginsFile}
 	case "tabs":

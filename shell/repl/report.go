@@ -38,6 +38,11 @@ func (s *Shell) fail(statement Statement, name string, err error) error {
 	return errReported
 }
 
+// warnf prints a warning about input that the shell accepts.
+func (s *Shell) warnf(format string, args ...any) {
+	fmt.Fprintln(s.Stderr, "warning:", Visible(fmt.Sprintf(format, args...)))
+}
+
 // report prints an error: the reason, the place, the source line with a caret below it, and a hint.
 //
 //	error: no such column: nme

@@ -57,17 +57,23 @@ func quoteField(v any, _ string) string { return sqlLiteral(v) }
 // csvField quotes a field as RFC 4180 requires. A blob is written as in SQL. It also quotes the texts that would
 // otherwise look like NULL or a blob.
 func (l layout) csvField(v any, null string) string {
-	var field string
 	switch v := v.(type) {
-	case nil:
-		return null
 	case []byte:
-		field = blobLiteral(v)
-	default:
-		if field = plainText(v, null); strings.HasPrefix(field, "X'") && blobForm.MatchString(field) {
-			return csvQuoted(field)
+		return l.rawCSVField(blobLiteral(v), null)
+	case string:
+		if strings.HasPrefix(v, "X'") && blobForm.MatchString(v) {
+			return csvQuoted(v)
 		}
 	}
+	return l.rawCSVField(v, null)
+}
+
+// rawCSVField quotes a field as RFC 4180 requires. A blob is written as its bytes.
+func (l layout) rawCSVField(v any, null string) string {
+	if v == nil {
+		return null
+	}
+	field := plainText(v, null)
 	if field == "" || strings.ContainsAny(field, ",\"\r\n") || l.separator != "" && strings.Contains(field, l.separator) {
 		return csvQuoted(field)
 	}

@@ -178,7 +178,7 @@ func (x *sending) wholeOrInParts(ctx context.Context) error {
 	err := x.all(ctx)
 	if err == nil {
 		x.progress.updateStage(fmt.Sprintf("writing %s in one transaction", counted(x.loaded, "row")))
-		if err = Execute(ctx, x.shell.Client, driver.Request{Statements: x.whole, Atomic: true}, nil); err == nil {
+		if err = x.shell.write(ctx, driver.Request{Statements: x.whole, Atomic: true}); err == nil {
 			return nil
 		}
 	}
@@ -221,7 +221,7 @@ func (x *sending) write(ctx context.Context, part driver.Request, size int) erro
 		return nil
 	}
 	part.Atomic = true
-	err := Execute(ctx, x.shell.Client, part, nil)
+	err := x.shell.write(ctx, part)
 	if err == nil {
 		x.requests++
 	}
@@ -424,7 +424,7 @@ func (x *sending) analyze(ctx context.Context) {
 		return
 	}
 	x.progress.updateStage("computing the statistics")
-	if err := Execute(ctx, x.shell.Client, driver.Request{SQL: "ANALYZE", Atomic: true, Heavy: true}, nil); err != nil {
+	if err := x.shell.write(ctx, driver.Request{SQL: "ANALYZE", Atomic: true, Heavy: true}); err != nil {
 		x.progress.warn("everything was loaded except the statistics: %v", err)
 	}
 }

@@ -85,6 +85,7 @@ type Shell struct {
 	maxBytes    int64          // of text in one answer in a tabular mode; 0: no limit
 	failures    int
 	unknown     bool // the outcome of the last statement is unknown
+	uncommitted bool // the open transaction may have written
 
 	output   *sink    // destination of results: Stdout or the file of .output
 	once     *sink    // file or command of .once, which replaces output for one statement
@@ -157,7 +158,8 @@ func (s *Shell) Close() error {
 }
 
 // EndInput takes the result of Interact or of the last Script, and returns that of the whole input. If a transaction is
-// still open, it rolls it back and prints that. Scripts then fail with ExitFailed. A transaction may span several scripts.
+// still open, it rolls it back and prints that. Scripts then fail with ExitFailed, unless it has only read. A
+// transaction may span several scripts.
 func (s *Shell) EndInput(ctx context.Context, result error) error {
 	if s.Client.Transaction() == driver.TxNone {
 		return result
@@ -170,8 +172,17 @@ func (s *Shell) EndInput(ctx context.Context, result error) error {
 		fmt.Fprintln(s.Stderr, "the open transaction was rolled back")
 		return result
 	}
+	if !s.uncommitted {
+		s.warnf("the script ends inside a transaction that has only read: end it with COMMIT or ROLLBACK")
+		return result
+	}
 	s.report(Statement{}, "", errors.New("the script ends inside a transaction, which was rolled back: end it with COMMIT or ROLLBACK"))
 	return &Exit{ExitFailed}
+}
+
+// noteRequest records after a request whether a rollback would lose a write.
+func (s *Shell) noteRequest(mayWrite bool) {
+	s.uncommitted = (s.uncommitted || mayWrite) && s.Client.Transaction() != driver.TxNone
 }
 
 // failure returns the result of a script, or nil if it is an exit with ExitOK.

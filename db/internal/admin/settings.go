@@ -17,16 +17,13 @@ import (
 )
 
 // set implements the verb that changes cluster settings. It changes all given settings or none. An empty value selects
-// the default.
+// the default, and the last value of a setting applies.
 func (c *caller) set(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
 	settings := make(map[string]string)
 	for _, arg := range args {
 		name, value, ok := strings.Cut(arg, "=")
 		if !ok {
 			return nil, fault.Protocol("%q is not NAME=VALUE; .status shows the settings", arg)
-		}
-		if earlier, repeated := settings[name]; repeated && earlier != value {
-			return nil, fault.Protocol("the setting %.64q has two values: give one", name)
 		}
 		settings[name] = value
 	}

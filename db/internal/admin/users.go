@@ -28,6 +28,9 @@ func (c *caller) user(ctx context.Context, term raft.Term, args []string) (*sess
 	if err == nil && binding(o) != "" {
 		err = engine.CheckDatabaseName(o.Database)
 	}
+	if err == nil && action == "token" && o.Certificate {
+		err = o.CheckCertificate(name, c.listUsers(), c.admin.clock.Now())
+	}
 	if err != nil {
 		return nil, fault.Protocol("%v", err)
 	}
@@ -39,7 +42,7 @@ func (c *caller) user(ctx context.Context, term raft.Term, args []string) (*sess
 	change := &commandpb.SetUser{User: &commandpb.User{Name: name}}
 	switch action {
 	case "list":
-		return c.listUsers(), nil
+		return rows.Encode(c.listUsers()...), nil
 	case "tokens":
 		return c.listUserTokens(name)
 	case "add":
@@ -163,7 +166,7 @@ func (c *caller) changeUser(
 	return &session.Table{}, failed
 }
 
-func (c *caller) listUsers() *session.Table {
+func (c *caller) listUsers() []control.User {
 	users := c.admin.engine.Users()
 	var old map[string][]string
 	if list := c.admin.engine.Authorities(); len(list) > 1 {
@@ -183,5 +186,5 @@ func (c *caller) listUsers() *session.Table {
 			OldAuthority: strings.Join(old[u.Name], ", "), Database: u.Database,
 		})
 	}
-	return rows.Encode(list...)
+	return list
 }
