@@ -13,6 +13,12 @@ export CGO_ENABLED = 0
 # With equal flags, the program, the tests and the static checks share one compiled SQLite.
 export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS) -trimpath)
 
+# sources begins a command that finds the files named $(1). It does not ask git, because a source archive is no repository.
+sources = find . \( -path ./bin -o -path ./rsqld-data -o -name '.?*' -o -name node_modules \) -prune -o -name '$(1)'
+# tests lists the files of tests that match the expression $(1), and packages the directories of files.
+tests = $(shell $(call sources,*_test.go) -exec grep -lE '$(1)' {} +)
+packages = $(sort $(patsubst %/,%,$(dir $(1))))
+
 # show prints the lines of a verbose test run that match an expression. It fails unless the tests have passed, because the exit
 # status of a pipe is that of its last command.
 show = awk '/$(1)/; /^ok/ {passed=1} /^ *(--- )?FAIL/ {failed=1} END {exit failed || !passed}'
@@ -80,7 +86,7 @@ lint: fmt vet ## Check the format, and run vet and staticcheck
 	@$(GO) run $(STATICCHECK) $(PACKAGES)
 
 fmt:
-	@unformatted=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); \
+	@unformatted=$$($(call sources,*.go) -exec "$$($(GO) env GOROOT)/bin/gofmt" -l {} +) || exit 1; \
 	if [ -n "$$unformatted" ]; then echo "not gofmt-ed:"; echo "$$unformatted"; exit 1; fi
 
 # The first command downloads the modules of the tests too. Otherwise vet would, and its messages about that would count as
@@ -98,7 +104,7 @@ vet: compile
 		! echo "$$reports" | grep -vE '^(# |(.*/)?db/sqlite/[a-z0-9_]+\.go:[0-9:]+ possible misuse of unsafe.Pointer$$)'
 
 tidy: ## Run go mod tidy in every module
-	@for file in $$(git ls-files '*go.mod'); do $(GO) -C $$(dirname $$file) mod tidy || exit 1; done
+	@for file in $$($(call sources,go.mod) -print); do $(GO) -C $$(dirname $$file) mod tidy || exit 1; done
 
 proto: ## Regenerate the protobuf code (needs protoc; installs the Go plugins)
 	@$(GO) install google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12
@@ -118,8 +124,9 @@ pick:
 
 # with lists the packages below the directories $(2) whose tests match the expression $(1), except those below $(3) and those with
 # a target of their own.
-with = $(sort $(patsubst %/,./%,$(dir $(filter %_test.go,$(shell git grep -lE --untracked '$(1)' -- $(2) \
-	$(foreach dir,$(3) $(PROCESS) $(VERIFIED) testcluster/page testcluster/internal/pick,':!$(dir)'))))))
+with = $(call packages,$(filter-out $(call below,$(3) $(PROCESS) $(VERIFIED) testcluster/page testcluster/internal/pick), \
+	$(filter $(call below,$(2)),$(call tests,$(1)))))
+below = $(addprefix ./,$(patsubst ./%,%,$(addsuffix /%,$(1:/=))))
 
 long search: export GOGC = 400
 long: pick ## Run the tests that make test shortens or skips, with their fixed seeds, except those on real processes
@@ -163,7 +170,7 @@ race-fast: pick ## Like make race, without the slowest tests
 	@$(call suite,fast,-short -p 2 -timeout 30m $(RACE_FLAGS),$(CONCURRENT))
 
 # One package at a time, because each one starts clusters or compilers.
-VERIFIED = $(sort $(patsubst %/,./%,$(dir $(shell git grep -l --untracked '^//go:build verify' -- '*_test.go'))))
+VERIFIED = $(call packages,$(call tests,^//go:build verify))
 ANALYSES := ^Test(Source|ModulesAreTidy|API)$$
 verify: $(if $(PKG),,verify-source) ## Test the promises to earlier releases with their programs (needs the full git history)
 	@$(call gotest,-tags verify -p 1 -parallel 4 -timeout 60m -skip '$(ANALYSES)',$(VERIFIED))
@@ -209,8 +216,8 @@ equal: ## Apply logs of ENTRIES (100,000) random entries, as many plain ones and
 
 # Without a limit on minimizing, the fuzzer spends its time on making inputs shorter.
 fuzz: ## Run every fuzz target for TIME (10s) each
-	@count=0; for file in $$(git grep -l '^func Fuzz' -- '*_test.go'); do for name in $$(sed -n 's/^func \(Fuzz[A-Za-z]*\)(.*/\1/p' $$file); do \
-		out=$$($(GO) test ./$$(dirname $$file) -run '^$$' -fuzz "^$$name\$$" -fuzztime $(or $(TIME),10s) -fuzzminimizetime 10x 2>&1) || \
+	@count=0; for file in $(call tests,^func Fuzz); do for name in $$(sed -n 's/^func \(Fuzz[A-Za-z]*\)(.*/\1/p' $$file); do \
+		out=$$($(GO) test $$(dirname $$file) -run '^$$' -fuzz "^$$name\$$" -fuzztime $(or $(TIME),10s) -fuzzminimizetime 10x 2>&1) || \
 			{ echo "$$out" | tail -20; echo "FAIL $$name in $$file"; exit 1; }; count=$$((count+1)); done; done; echo "fuzz targets=$$count failures=0"
 
 crash: ## Kill all processes of a cluster N (50) times under load, and look for what was acknowledged

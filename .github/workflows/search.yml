@@ -22,10 +22,11 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: stable # the gate has the oldest supported Go
           cache-dependency-path: "**/go.sum"
       - name: Allow user namespaces, for the tests of full disks
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - run: sudo .ci/install proxies
       - run: .ci/search
         env:
           SEED: ${{ inputs.seed }}
