@@ -421,7 +421,9 @@ func TestLongWriteBeforeVersion5(t *testing.T) {
 	t.Parallel()
 	onStage(t, "shop", 400, func(s *stage) {
 		s.must(s.Admin().Control("set", "cluster.upgrade=manual", "sql.transaction_time=1s"))
-		s.must(s.Admin().Control("upgrade", "back"))
+		for range engine.NewestVersion - 4 {
+			s.must(s.Admin().Control("upgrade", "back"))
+		}
 		client := s.tenant()
 		for _, requests := range longForms {
 			done, _ := client.background(requests...)

@@ -44,8 +44,10 @@ func TestUpgrade(t *testing.T) {
 	}{
 		{"forward, two nodes", newer, []int{0, 1}, nil, 1},
 		{"back before the change", older, []int{1, 0}, nil, 1},
-		{"forward", newer, []int{2, 1, 0}, nil, 4},
-		{"back by one version", newer, nil, []string{"upgrade", "back"}, 3},
+		{"forward", newer, []int{2, 1, 0}, nil, 6},
+		{"back by one version", newer, nil, []string{"upgrade", "back"}, 5},
+		{"back by two versions", newer, nil, []string{"upgrade", "back"}, 4},
+		{"back by three versions", newer, nil, []string{"upgrade", "back"}, 3},
 		{"back to the same SQLite", newer, nil, []string{"upgrade", "back"}, 2},
 		{"back after the change", newer, nil, []string{"upgrade", "back"}, 1},
 		{"the old program again", older, []int{0, 1, 2}, nil, 1},

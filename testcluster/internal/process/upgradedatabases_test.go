@@ -44,8 +44,10 @@ func TestUpgradeDatabases(t *testing.T) {
 		t.Fatalf("after the upgrade, database create exits with %d: %s", code, printed)
 	}
 	first.In("shop").Exec("create table t(x)", "insert into t values('for shop')")
-	first.eventuallyUpgrade([]string{"upgrade", "back"})
-	u.awaitExecution(3)
+	for version := engine.NewestVersion - 1; version >= 3; version-- {
+		first.eventuallyUpgrade([]string{"upgrade", "back"})
+		u.awaitExecution(version)
+	}
 	first.refuses("has had named databases", "upgrade", "--back")
 
 	first.Stop()
