@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 )
 
@@ -17,6 +16,8 @@ import (
 type Release struct {
 	// Commit is the full hash.
 	Commit string
+	// Version is the number in the changelog. The first release has none of its own.
+	Version string
 	// StoresOnly marks a release of which only the stored data must open. Its API, its clients and its peers need not work.
 	StoresOnly bool
 	// Execution is the newest execution version of the release, or 0 if it has none.
@@ -35,10 +36,17 @@ type Release struct {
 var All = []Release{
 	{Commit: "72cd5932f63a950e261e11e29acda062d4fef879", StoresOnly: true},
 	BeforeDatabases,
-	{Commit: "46308c21334e786c0ca9a22bfb790103e6b81252", Execution: 3, Databases: true, ArchiveKey: true},
 	{
-		Commit: "ee7004b81c94ddb21433f8a6d515e5cdcfbc488c", Execution: 4, Databases: true, ArchiveKey: true,
-		Outages: true, BackupAll: true, Logins: true, Journals: true,
+		Commit: "46308c21334e786c0ca9a22bfb790103e6b81252", Version: "0.2.0", Execution: 3,
+		Databases: true, ArchiveKey: true,
+	},
+	{
+		Commit: "ee7004b81c94ddb21433f8a6d515e5cdcfbc488c", Version: "0.3.0", Execution: 4,
+		Databases: true, ArchiveKey: true, Outages: true, BackupAll: true, Logins: true, Journals: true,
+	},
+	{
+		Commit: "e8b2c897ed619ff8df95ab39688aac941b53b5d9", Version: "0.4.0", Execution: 5,
+		Databases: true, ArchiveKey: true, Outages: true, BackupAll: true, Logins: true, Journals: true,
 	},
 }
 
@@ -46,7 +54,7 @@ var All = []Release{
 func Newest() Release { return All[len(All)-1] }
 
 // BeforeDatabases is the last release without named databases.
-var BeforeDatabases = Release{Commit: "d47e74e1b1482b0962bb5c0e91ee5fa7da9c4eef", Execution: 2}
+var BeforeDatabases = Release{Commit: "d47e74e1b1482b0962bb5c0e91ee5fa7da9c4eef", Version: "0.1.0", Execution: 2}
 
 // String returns the abbreviated hash.
 func (r Release) String() string { return r.Commit[:7] }
@@ -72,12 +80,17 @@ func (r Release) Source() (string, error) {
 
 // Program returns the path of the release's rsqld.
 func (r Release) Program() (string, error) {
-	return r.cached("rsqld", func(path string) error {
+	return r.ProgramWith(Local)
+}
+
+// ProgramWith returns the path of the release's rsqld as a toolchain builds it.
+func (r Release) ProgramWith(toolchain Toolchain) (string, error) {
+	return r.cached("rsqld-"+toolchain.String(), func(path string) error {
 		source, err := r.Source()
 		if err != nil {
 			return err
 		}
-		return Build(source, ".", path)
+		return toolchain.Build(source, ".", path)
 	})
 }
 
@@ -115,14 +128,6 @@ func (r Release) cached(name string, create func(path string) error) (string, er
 func Checkout() (string, error) {
 	root, err := Run(".", "git", "rev-parse", "--show-toplevel")
 	return strings.TrimSpace(root), err
-}
-
-// Build compiles target, a main package or the path of a Go file, with the module in dir. The program has no
-// information for debuggers, which takes much of the time of the linker.
-func Build(dir, target, output string, flags ...string) error {
-	args := slices.Concat([]string{"build", "-ldflags=-s -w", "-o", output}, flags, []string{target})
-	_, err := Run(dir, "go", args...)
-	return err
 }
 
 // Run runs a tool in dir and returns its standard output. An error contains all output.

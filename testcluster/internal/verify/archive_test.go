@@ -67,3 +67,12 @@ func (n *node) checkEncrypted(t *testing.T) {
 	keyless := archive{dir: n.archive.dir}
 	n.refuses(t, "the archive needs the key", keyless.after("archive", "verify")...)
 }
+
+// restore starts a new cluster with the newest state of the archive.
+func (a *archive) restore(t *testing.T, rsqld string) *node {
+	t.Helper()
+	n := newNode(t, rsqld)
+	_, err := try(scratch, rsqld, a.after("archive", "--data", n.dir, "restore")...)
+	check(t, err)
+	return n.start(t)
+}

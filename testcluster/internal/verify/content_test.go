@@ -53,6 +53,9 @@ func (s *stores) rows(t *testing.T, n *node) string {
 	if s.old.Execution >= 4 {
 		queries += version4Rows
 	}
+	if s.old.Execution >= 5 {
+		queries += version5Rows
+	}
 	return n.run(t, "sql", "--format", "csv", "--level", "strong", "-c", queries)
 }
 

@@ -129,10 +129,8 @@ func (n *node) checkLimit(t *testing.T, limit int) {
 
 // checkArchivedDatabases restores a new cluster from the archive of the release, and then the database gone.
 func (s *stores) checkArchivedDatabases(t *testing.T, current programs, want map[string]string) {
-	n, stored := newNode(t, current.rsqld), s.stoppedArchive()
-	_, err := try(scratch, n.rsqld, stored.after("archive", "--data", n.dir, "restore")...)
-	check(t, err)
-	n.start(t)
+	stored := s.stoppedArchive()
+	n := stored.restore(t, current.rsqld)
 	n.checkDatabaseList(t, "blog,,0,", "default,,0,", "draft,,0,", fmt.Sprintf("shop,%d,0,", firstLimit))
 	s.checkRows(t, n, want)
 	n.in(shop).checkLimit(t, firstLimit)

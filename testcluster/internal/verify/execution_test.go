@@ -4,6 +4,7 @@ package verify
 
 import (
 	"fmt"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -97,4 +98,38 @@ func (n *node) checkVersion4(t *testing.T) {
 			t.Errorf("%s is %s, want %s", name, got, want)
 		}
 	}
+}
+
+// version5Rows selects everything that writeVersion5 and writeLong store.
+const version5Rows = `
+SELECT rowid, what, quote(v) FROM switched ORDER BY rowid;`
+
+// writeVersion5 stores results that depend on the switches of a session, and on the random key of an entry.
+func (n *node) writeVersion5(t *testing.T) {
+	t.Helper()
+	n.run(t, "sql", "-c", `
+CREATE TABLE IF NOT EXISTS switched(what, v);
+INSERT INTO switched VALUES ('secret', randomblob(16)), ('like', x'61' LIKE 'a');
+PRAGMA like_blobs=on;
+INSERT INTO switched VALUES ('like', x'61' LIKE 'a')`)
+}
+
+// checkVersion5 checks the results of writeVersion5.
+func (n *node) checkVersion5(t *testing.T) {
+	t.Helper()
+	n.expect(t, "SELECT DISTINCT v FROM switched WHERE what = 'like' ORDER BY v", "0\n1")
+}
+
+// writeLong executes a write with so many steps that it is rehearsed on any machine.
+func (n *node) writeLong(t *testing.T) {
+	t.Helper()
+	n.run(t, "sql", "-c", `WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 400000)
+INSERT INTO switched SELECT 'long', sum(i) FROM c`)
+}
+
+// checkLong checks the result of writeLong in the database default, and that it has given the change feed format 2.
+func (n *node) checkLong(t *testing.T) {
+	t.Helper()
+	n.expect(t, "SELECT v FROM switched WHERE what = 'long'", "80000200000")
+	sameLines(t, "format of the change feed", readFile(t, filepath.Join(n.dir, "db", "changes", "format")), "2\n")
 }

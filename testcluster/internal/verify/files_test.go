@@ -3,6 +3,7 @@
 package verify
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"testing"
@@ -31,4 +32,20 @@ func glob(t *testing.T, dir, pattern string) []string {
 		t.Fatalf("%s has no %s", dir, pattern)
 	}
 	return paths
+}
+
+// temporaryFile returns the path of a new file.
+func temporaryFile(t *testing.T, content string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "file")
+	check(t, os.WriteFile(path, []byte(content), 0o600))
+	return path
+}
+
+// overlay returns the flag with which the go command reads files from other paths. An empty path hides the file.
+func overlay(t *testing.T, paths map[string]string) string {
+	t.Helper()
+	encoded, err := json.Marshal(map[string]any{"Replace": paths})
+	check(t, err)
+	return "-overlay=" + temporaryFile(t, string(encoded))
 }

@@ -49,6 +49,9 @@ func TestStores(t *testing.T) {
 		if s.old.Outages {
 			t.Run("outage", func(t *testing.T) { s.checkOutage(t, current, want[stopped].rows) })
 		}
+		if s.old.Execution >= 5 {
+			t.Run("verdict", func(t *testing.T) { s.checkVerdict(t, current) })
+		}
 		if s.old.Logins {
 			t.Run("logins", func(t *testing.T) { s.checkLogins(t, current) })
 		}
@@ -83,6 +86,12 @@ func (s *stores) checkFeatures(t *testing.T, n *node, state string) {
 		for _, name := range s.lasting() {
 			n.in(name).checkVersion4(t)
 		}
+	}
+	if s.old.Execution >= 5 {
+		for _, name := range s.lasting() {
+			n.in(name).checkVersion5(t)
+		}
+		n.checkLong(t)
 	}
 }
 

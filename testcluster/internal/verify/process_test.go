@@ -35,11 +35,17 @@ func await(t *testing.T, what string, condition func() error) {
 
 // try runs a program in a directory, and returns its standard output.
 func try(dir, program string, args ...string) (string, error) {
+	return tryWith(dir, nil, program, args...)
+}
+
+// tryWith runs a program with an environment of its own, or with that of the test if it is nil.
+func tryWith(dir string, environment []string, program string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	var stderr strings.Builder
 	command := exec.CommandContext(ctx, program, args...)
-	command.Dir, command.Stderr = dir, &stderr
+	command.Dir, command.Env, command.Stderr = dir, environment, &stderr
+	command.WaitDelay = patience // the children of a killed script may keep its output open
 	out, err := command.Output()
 	if err != nil {
 		err = fmt.Errorf("%s %.200q: %w: %s", program, args, err, &stderr)

@@ -33,10 +33,7 @@ func TestStoppedByIndex(t *testing.T) {
 		recovered.start(t).awaitUpgrade(t).checkRepair(t)
 		recovered.stop(t)
 
-		restored := newNode(t, current.rsqld)
-		_, err = try(scratch, current.rsqld, first.archive.after("archive", "--data", restored.dir, "restore")...)
-		check(t, err)
-		restored.start(t).checkRepaired(t)
+		first.archive.restore(t, current.rsqld).checkRepaired(t)
 
 		for _, n := range nodes {
 			n.rsqld = current.rsqld

@@ -74,6 +74,9 @@ func (s *stores) fill(t *testing.T, n *node, round string) {
 	if s.old.Execution >= 4 {
 		n.writeVersion4(t)
 	}
+	if s.old.Execution >= 5 {
+		n.writeVersion5(t)
+	}
 }
 
 func (s *stores) writeStopped(t *testing.T) {
@@ -96,6 +99,9 @@ func (s *stores) writeStopped(t *testing.T) {
 	for _, name := range s.databases(t, n) {
 		s.old.use(t, "schema", dsn(n.in(name)))
 		s.fill(t, n.in(name), "first")
+	}
+	if s.old.Execution >= 5 {
+		n.writeLong(t)
 	}
 	if s.old.Databases {
 		s.dropDatabase(t, n)
@@ -126,6 +132,9 @@ func (s *stores) writeKilled(t *testing.T) {
 		s.fill(t, n.in(name), "replaced")
 		n.in(name).run(t, "restore", s.file(name+"backup"), "--yes")
 		s.fill(t, n.in(name), "second")
+	}
+	if s.old.Execution >= 5 {
+		n.in(shop).writeLong(t)
 	}
 	if s.users {
 		n.run(t, "user", "add", "late", "--role", "admin")
