@@ -85,7 +85,7 @@ func (c scriptCase) run(t *testing.T, server, clients programs) outcome {
 		n.archive = &archive{dir: n.beside("archive")}
 		variables = append(variables, "ARCHIVE=file://"+n.archive.dir)
 	}
-	defer n.start(t).kill(t)
+	defer n.start(t, "--http-host", "shop.test").kill(t)
 	if n.archive != nil {
 		n.awaitArchive(t)
 	}
