@@ -80,7 +80,8 @@ const (
 	scratchSize = 16 << 10
 
 	searchModule = scratch + scratchSize // the sqlite3_module of vector_top_k()
-	blockSize    = searchModule + 256
+	seriesModule = searchModule + 256    // that of generate_series()
+	blockSize    = seriesModule + 256
 )
 
 // openConns contains all open connections. SQLite has the addresses of their closures, which must therefore remain
@@ -140,6 +141,11 @@ func (c *Conn) open(path string, o Options) error {
 	}
 	if !o.NoVectors {
 		if err := c.installVectors(); err != nil {
+			return err
+		}
+	}
+	if !o.NoSeries {
+		if err := c.installSeries(); err != nil {
 			return err
 		}
 	}

@@ -42,6 +42,8 @@ type Options struct {
 
 	// NoVectors omits the functions for vector search.
 	NoVectors bool
+	// NoSeries omits generate_series().
+	NoSeries bool
 	// Unicode defines the classes and cases of characters for REGEXP.
 	Unicode ucd.Edition
 	// LikeRanges lets a search for a prefix use an index under LikeBlobs too.

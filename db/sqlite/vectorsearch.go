@@ -32,44 +32,16 @@ type search struct {
 }
 
 func (c *Conn) installSearch() error {
-	*at[lib.Tsqlite3_module](c.mem + searchModule) = lib.Tsqlite3_module{
-		FxConnect: pointer(searchConnect), FxDisconnect: pointer(searchDisconnect), FxBestIndex: pointer(searchBestIndex),
-		FxOpen: pointer(searchOpen), FxClose: pointer(searchClose), FxFilter: pointer(searchFilter), FxNext: pointer(searchNext),
-		FxEof: pointer(searchEOF), FxColumn: pointer(searchColumn), FxRowid: pointer(searchRowID),
-	}
 	c.vectors.searches = make(map[uintptr]*search)
-	name, done := c.lend(searchName)
-	defer done()
-	if rc := c.lib.CreateModuleV2(c.tls, c.db, name, c.mem+searchModule, 0, 0); rc != lib.SQLITE_OK {
-		return c.failure(rc)
-	}
-	return nil
-}
-
-// connOf returns the connection for which SQLite calls a method.
-func connOf(tls *libc.TLS) *Conn {
-	c, _ := openConns.Load(tls)
-	return c.(*Conn)
+	return c.createTableFunction(searchName, searchModule, lib.Tsqlite3_module{
+		FxConnect: pointer(searchConnect), FxBestIndex: pointer(searchBestIndex), FxOpen: pointer(searchOpen),
+		FxClose: pointer(searchClose), FxFilter: pointer(searchFilter), FxNext: pointer(searchNext),
+		FxEof: pointer(searchEOF), FxColumn: pointer(searchColumn), FxRowid: pointer(searchRowID),
+	})
 }
 
 func searchConnect(tls *libc.TLS, db, _ uintptr, _ int32, _, table, _ uintptr) int32 {
-	l, definition := connOf(tls).lib, allocString(tls, searchTable)
-	if definition == 0 {
-		return lib.SQLITE_NOMEM
-	}
-	defer release(tls, definition)
-	if rc := cmp.Or(l.DeclareVTab(tls, db, definition), l.VTabConfig(tls, db, lib.SQLITE_VTAB_INNOCUOUS, 0)); rc != lib.SQLITE_OK {
-		return rc
-	}
-	if *at[uintptr](table) = alloc(tls, int(unsafe.Sizeof(lib.Tsqlite3_vtab{}))); *at[uintptr](table) == 0 {
-		return lib.SQLITE_NOMEM
-	}
-	return lib.SQLITE_OK
-}
-
-func searchDisconnect(tls *libc.TLS, table uintptr) int32 {
-	release(tls, table)
-	return lib.SQLITE_OK
+	return declareTableFunction(tls, db, table, searchTable)
 }
 
 // searchBestIndex passes the arguments to searchFilter. It reports the table to the authorizer as a function, because a
@@ -79,21 +51,11 @@ func searchBestIndex(tls *libc.TLS, table, plan uintptr) int32 {
 	if c.authorizer.check(int32(OpFunction), 0, c.module(searchName).FzName, 0, 0) != lib.SQLITE_OK {
 		return lib.SQLITE_AUTH
 	}
-	usage := unsafe.Slice(at[lib.Tsqlite3_index_constraint_usage](info.FaConstraintUsage), info.FnConstraint)
-	var given, usable [searchArguments]bool
-	for i, constraint := range unsafe.Slice(at[lib.Tsqlite3_index_constraint](info.FaConstraint), info.FnConstraint) {
-		column := constraint.FiColumn
-		if column < 0 || column >= searchArguments || constraint.Fop != lib.SQLITE_INDEX_CONSTRAINT_EQ {
-			continue
-		}
-		if given[column] = true; constraint.Fusable != 0 && !usable[column] {
-			usable[column], usage[i].FargvIndex, usage[i].Fomit = true, column+1, 1
-		}
-	}
-	switch {
-	case given != [searchArguments]bool{true, true, true}:
-		return c.searchResult(table, errors.New("it needs three arguments: the name of a vector index, a vector and a number of rows"))
-	case usable != given:
+	switch given, usable := passArguments(info, 0, searchArguments); {
+	case given != 1<<searchArguments-1:
+		return c.tableResult(searchName, table,
+			errors.New("it needs three arguments: the name of a vector index, a vector and a number of rows"))
+	case !usable:
 		return lib.SQLITE_CONSTRAINT // SQLite tries another order of the tables
 	}
 	// The high cost makes the search the outer loop of a join. It then runs once, and its order is that of the result.
@@ -125,13 +87,13 @@ func searchFilter(tls *libc.TLS, cursor uintptr, _ int32, _ uintptr, _ int32, ar
 	if err == nil {
 		err = c.charge(effort)
 	}
-	return c.searchResult(at[lib.Tsqlite3_vtab_cursor](cursor).FpVtab, err)
+	return c.tableResult(searchName, at[lib.Tsqlite3_vtab_cursor](cursor).FpVtab, err)
 }
 
 func searchNext(tls *libc.TLS, cursor uintptr) int32 {
 	c := connOf(tls)
 	defer c.nest()()
-	return c.searchResult(at[lib.Tsqlite3_vtab_cursor](cursor).FpVtab, c.vectors.searches[cursor].next())
+	return c.tableResult(searchName, at[lib.Tsqlite3_vtab_cursor](cursor).FpVtab, c.vectors.searches[cursor].next())
 }
 
 func searchEOF(tls *libc.TLS, cursor uintptr) int32 {
@@ -152,20 +114,6 @@ func searchRowID(tls *libc.TLS, cursor, rowid uintptr) int32 {
 		*at[int64](rowid) = s.query.ColumnInt64(1)
 	}
 	return lib.SQLITE_OK
-}
-
-// searchResult returns the result code of a method, and stores the message of an error in the table.
-func (c *Conn) searchResult(table uintptr, err error) int32 {
-	if err == nil {
-		return lib.SQLITE_OK
-	}
-	message, code := c.report(searchName, err)
-	if p := c.lib.Malloc64(c.tls, uint64(len(message)+1)); p != 0 {
-		copy(view(p, len(message)+1), message+"\x00")
-		c.lib.Free(c.tls, at[lib.Tsqlite3_vtab](table).FzErrMsg)
-		at[lib.Tsqlite3_vtab](table).FzErrMsg = p
-	}
-	return code
 }
 
 // begin scans the table and moves to the nearest row. It returns the effort of the scan.

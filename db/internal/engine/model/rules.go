@@ -119,6 +119,8 @@ const (
 	LoadableShadows Rule = 6
 	// RecordedOrigins: a database can have the setting restore.origin.
 	RecordedOrigins Rule = 6
+	// generatedSeries: the function generate_series exists.
+	generatedSeries Rule = 6
 )
 
 // SettingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database

@@ -101,7 +101,7 @@ var vectorFingerprint = sync.OnceValue(vector.Fingerprint)
 
 // Options returns o with the SQLite and the functions of the version.
 func Options(v Version, o sqlite.Options) sqlite.Options {
-	o.Library, o.NoVectors = v.Library, !VectorSearch.In(v.Number)
+	o.Library, o.NoVectors, o.NoSeries = v.Library, !VectorSearch.In(v.Number), !generatedSeries.In(v.Number)
 	o.Unicode, o.LikeRanges = v.unicode, indexedPrefixes.In(v.Number)
 	if v.unicode == ucd.Unicode15 && FixedUnicode.In(v.Number) {
 		o.Unicode = ucd.Unicode15AllScripts

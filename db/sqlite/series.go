@@ -1,0 +1,95 @@
+package sqlite
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"unsafe"
+
+	"modernc.org/libc"
+	lib "modernc.org/sqlite/lib"
+)
+
+// generate_series(start, stop, step) returns integers, as in the shell sqlite3 (https://sqlite.org/series.html).
+
+const (
+	seriesName      = "generate_series"
+	seriesTable     = "CREATE TABLE x(value, start HIDDEN, stop HIDDEN, step HIDDEN)"
+	seriesArguments = 3
+)
+
+// series is a cursor of generate_series(), in C memory.
+type series struct {
+	_                        lib.Tsqlite3_vtab_cursor
+	value, start, stop, step int64
+	ended                    bool
+}
+
+func (c *Conn) installSeries() error {
+	return c.createTableFunction(seriesName, seriesModule, lib.Tsqlite3_module{
+		FxConnect: pointer(seriesConnect), FxBestIndex: pointer(seriesBestIndex), FxOpen: pointer(seriesOpen),
+		FxClose: pointer(releaseObject), FxFilter: pointer(seriesFilter), FxNext: pointer(seriesNext),
+		FxEof: pointer(seriesEOF), FxColumn: pointer(seriesColumn), FxRowid: pointer(seriesRowID),
+	})
+}
+
+func seriesConnect(tls *libc.TLS, db, _ uintptr, _ int32, _, table, _ uintptr) int32 {
+	return declareTableFunction(tls, db, table, seriesTable)
+}
+
+func seriesBestIndex(tls *libc.TLS, table, plan uintptr) int32 {
+	info := at[lib.Tsqlite3_index_info](plan)
+	given, usable := passArguments(info, 1, seriesArguments)
+	switch {
+	case given&1 == 0:
+		return connOf(tls).tableResult(seriesName, table, errors.New("it needs a start, as in generate_series(1, 10)"))
+	case !usable:
+		return lib.SQLITE_CONSTRAINT // SQLite tries another order of the tables
+	}
+	info.FidxNum, info.FestimatedCost, info.FestimatedRows = given, 1000, 1000
+	return lib.SQLITE_OK
+}
+
+func seriesOpen(tls *libc.TLS, _, cursor uintptr) int32 {
+	return allocObject(tls, cursor, unsafe.Sizeof(series{}))
+}
+
+func seriesFilter(tls *libc.TLS, cursor uintptr, given int32, _ uintptr, _ int32, argv uintptr) int32 {
+	l, s, next := connOf(tls).lib, at[series](cursor), 0
+	s.stop, s.step, s.ended = math.MaxUint32, 1, false
+	for i, field := range [seriesArguments]*int64{&s.start, &s.stop, &s.step} {
+		if given&(1<<i) != 0 {
+			s.ended = s.ended || Type(l.ValueType(tls, argument(argv, next))) == Null
+			*field = l.ValueInt64(tls, argument(argv, next))
+			next++
+		}
+	}
+	s.step = cmp.Or(s.step, 1)
+	s.moveTo(s.start)
+	return lib.SQLITE_OK
+}
+
+func seriesNext(_ *libc.TLS, cursor uintptr) int32 {
+	s := at[series](cursor)
+	next := s.value + s.step
+	s.ended = (next > s.value) != (s.step > 0) // the sum has overflowed
+	s.moveTo(next)
+	return lib.SQLITE_OK
+}
+
+func (s *series) moveTo(value int64) {
+	s.value, s.ended = value, s.ended || s.step > 0 && value > s.stop || s.step < 0 && value < s.stop
+}
+
+func seriesEOF(_ *libc.TLS, cursor uintptr) int32 { return libc.BoolInt32(at[series](cursor).ended) }
+
+func seriesColumn(tls *libc.TLS, cursor, ctx uintptr, column int32) int32 {
+	s := at[series](cursor)
+	connOf(tls).lib.ResultInt64(tls, ctx, [...]int64{s.value, s.start, s.stop, s.step}[column])
+	return lib.SQLITE_OK
+}
+
+func seriesRowID(_ *libc.TLS, cursor, rowid uintptr) int32 {
+	*at[int64](rowid) = at[series](cursor).value
+	return lib.SQLITE_OK
+}
