@@ -8,6 +8,7 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/testcluster/whole"
@@ -72,7 +73,9 @@ func TestRandomAfterUpgradeAndElection(t *testing.T) {
 	withCluster(t, whole.Options{Configure: configure}, func(t *testing.T, c *cluster) {
 		next := (c.leader() + 1) % 3
 		admin, conn := c.open(c.leader()), c.open(next)
-		mustControl(c, admin, "upgrade", "back")
+		for range engine.NewestVersion - 4 {
+			mustControl(c, admin, "upgrade", "back")
+		}
 		c.awaitExecution(4, 0, 1, 2)
 		mustRun(t, conn, "create table t(a, b); select * from t")
 		id := c.Nodes()[next].DB().Status().Raft.ID
