@@ -67,7 +67,8 @@ func (c *Conn) begin(ctx context.Context, o TxOptions) error {
 		return nil
 	}
 	// A Begin whose answer is lost has no effect: the node rolls back the transaction when the stream ends.
-	call := &call{conn: c, single: true, reads: true, transacts: true, within: c.tx.state != TxNone, failover: failover{left: maxMoves}}
+	call := &call{conn: c, single: true, reads: true, transacts: true, within: c.tx.state != TxNone}
+	call.failover = failover{left: maxMoves, toReady: o.ReadOnly && c.prefersReady(o.Level)}
 	call.frame = func(ctx context.Context, id uint64) *sqlpb.ClientFrame { return c.beginFrame(ctx, id, &o) }
 	results, err := call.run(ctx)
 	if err != nil {

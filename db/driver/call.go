@@ -74,6 +74,12 @@ func (r *call) run(ctx context.Context) (*Results, error) {
 	}()
 	for begun := time.Now(); ; {
 		frame, err := r.attempt(ctx)
+		// An idle session receives the news of its node only together with this answer.
+		if err == nil && r.reads && r.failover.left > 0 && r.leaveUnready(ctx) {
+			r.cancel.end()
+			r.failover.left--
+			continue
+		}
 		if err == nil {
 			return r.newResults(frame)
 		}
@@ -186,6 +192,7 @@ func (r *call) attempt(ctx context.Context) (*sqlpb.ServerFrame, error) {
 		}
 		return nil, err
 	}
+	r.leaveUnready(ctx)
 	r.node = c.name()
 	if r.begin != nil {
 		c.request++

@@ -54,6 +54,9 @@ type Conn struct {
 	storedAt time.Time
 	// outcomePending is set while a write or commit may have been executed and its result is not known.
 	outcomePending bool
+	// unready is what the node has last said about itself, and searchedAt the end of the last search for a ready one.
+	unready    bool
+	searchedAt time.Time
 
 	// values are the settings that SQLite keeps for each connection, from the newest answer, or else firstValues.
 	// Each request contains them, so that they apply on every node and in every session of the Conn. The message is
@@ -184,6 +187,7 @@ func (c *Conn) receive(frame *sqlpb.ServerFrame) (*sqlpb.ServerFrame, error) {
 		switch f := frame.Frame.(type) {
 		case *sqlpb.ServerFrame_Moved:
 			c.connector.routes.moved(c.node, f.Moved)
+			c.unready = report(c.node, f.Moved.Leader, f.Moved.Members).Own() == balance.Unready
 		case *sqlpb.ServerFrame_Progress:
 			c.reportProgress(f.Progress)
 		case *sqlpb.ServerFrame_Error:

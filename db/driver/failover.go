@@ -21,6 +21,8 @@ type failover struct {
 	left int
 	// toVoter is set for a control command that may move to a voter, which executes some that a learner refuses.
 	toVoter bool
+	// toReady is set for a read that leaves a node which is not ready. Such a node would refuse or relay a write.
+	toReady bool
 	// limitsLag is set if the last attempt had the limit lagTimeout.
 	limitsLag bool
 	// begin contains the options of the transaction that the request begins, or nil.

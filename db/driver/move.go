@@ -44,7 +44,7 @@ func (c *Conn) adopt(g *greeting) {
 	if !bytes.Equal(c.session, g.welcome.Session) {
 		c.session, c.storedAt = g.welcome.Session, time.Now()
 	}
-	c.node, c.product = g.welcome.Node, g.welcome.Product
+	c.node, c.product, c.unready = g.welcome.Node, g.welcome.Product, g.readiness() == balance.Unready
 	c.database.enter(cmp.Or(g.welcome.Database, DefaultDatabase), g.welcome.DatabaseId)
 	c.recount(c.position())
 }

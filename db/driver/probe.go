@@ -47,7 +47,7 @@ func (c *Connector) probe(address string) error {
 		return err
 	}
 	defer c.streams.end(s)
-	switch report(g.welcome.Node, g.welcome.Leader, g.welcome.Members).Own() {
+	switch g.readiness() {
 	case balance.Ready:
 		return nil
 	case balance.Unready:

@@ -113,6 +113,7 @@ func (c *Conn) executePacked(ctx context.Context, r packedRequest) (*Results, er
 	}
 	call := &call{conn: c, single: r.single, reads: r.reads, atomic: r.atomic, transacts: true, within: within, begin: begin}
 	call.failover = failover{left: maxMoves, begin: begin}
+	call.failover.toReady = begin == nil && !r.needsLock() && c.prefersReady(r.level)
 	if call.reads {
 		c.reads++
 	}

@@ -147,6 +147,11 @@ func (r *routes) elsewhere(s balance.Session) []string {
 	return r.lock().Elsewhere(s)
 }
 
+func (r *routes) promising(s balance.Session) []string {
+	defer r.unlock()
+	return r.lock().Promising(s)
+}
+
 func (r *routes) hasElsewhere(s balance.Session) bool {
 	defer r.unlock()
 	return r.lock().HasElsewhere(s)

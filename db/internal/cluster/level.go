@@ -12,14 +12,17 @@ import (
 )
 
 // Await waits until this node has the data that a read at a level requires. minIndex is the newest entry that the session has
-// seen, and maxStalenessMs limits the age of the data at level local unless it is 0.
+// seen, and maxStalenessMs limits the age of the data unless it is 0. Above level session, the data have no age.
 func (pr *Progress) Await(ctx context.Context, level sqlpb.Level, minIndex uint64, maxStalenessMs uint32) *fault.Error {
 	defer usage.Begin(ctx, usage.Log).End()
 	switch level {
+	case sqlpb.Level_LEVEL_SESSION:
+		if failed := pr.waitForSession(ctx, raft.Index(minIndex)); failed != nil {
+			return failed
+		}
+		fallthrough
 	case sqlpb.Level_LEVEL_LOCAL:
 		return pr.checkStaleness(ctx, time.Duration(maxStalenessMs)*time.Millisecond)
-	case sqlpb.Level_LEVEL_SESSION:
-		return pr.waitForSession(ctx, raft.Index(minIndex))
 	}
 	return pr.readIndex(ctx)
 }

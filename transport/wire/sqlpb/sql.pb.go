@@ -1103,7 +1103,7 @@ type Execute struct {
 	// (CLASS_SESSION).
 	Seq            uint64 `protobuf:"varint,6,opt,name=seq,proto3" json:"seq,omitempty"`
 	TimeoutMs      uint32 `protobuf:"varint,7,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`                  // zero: the default of the server
-	MaxStalenessMs uint32 `protobuf:"varint,8,opt,name=max_staleness_ms,json=maxStalenessMs,proto3" json:"max_staleness_ms,omitempty"` // for level local; zero: no limit
+	MaxStalenessMs uint32 `protobuf:"varint,8,opt,name=max_staleness_ms,json=maxStalenessMs,proto3" json:"max_staleness_ms,omitempty"` // for the levels local and session; zero: no limit
 	ReadOnly       bool   `protobuf:"varint,9,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`                     // refuse statements that write
 	InTransaction  bool   `protobuf:"varint,10,opt,name=in_transaction,json=inTransaction,proto3" json:"in_transaction,omitempty"`     // part of the session's transaction: refused if this node has no such transaction
 	Repeated       bool   `protobuf:"varint,11,opt,name=repeated,proto3" json:"repeated,omitempty"`                                    // sent before with the same number, and the result is not known
@@ -1265,7 +1265,7 @@ type Begin struct {
 	Level          Level                  `protobuf:"varint,3,opt,name=level,proto3,enum=rsqld.sql.v1.Level" json:"level,omitempty"`                   // of the snapshot, for read_only
 	MinIndex       uint64                 `protobuf:"varint,4,opt,name=min_index,json=minIndex,proto3" json:"min_index,omitempty"`                     // for level session
 	TimeoutMs      uint32                 `protobuf:"varint,5,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`                  // of the wait for the write lock; zero: the default of the server
-	MaxStalenessMs uint32                 `protobuf:"varint,6,opt,name=max_staleness_ms,json=maxStalenessMs,proto3" json:"max_staleness_ms,omitempty"` // for level local; zero: no limit
+	MaxStalenessMs uint32                 `protobuf:"varint,6,opt,name=max_staleness_ms,json=maxStalenessMs,proto3" json:"max_staleness_ms,omitempty"` // for the levels local and session; zero: no limit
 	SessionValues  *SessionValues         `protobuf:"bytes,7,opt,name=session_values,json=sessionValues,proto3" json:"session_values,omitempty"`
 	Immediate      bool                   `protobuf:"varint,8,opt,name=immediate,proto3" json:"immediate,omitempty"` // take the write lock before the answer
 	// concurrent takes the write lock for each statement, not between them. A statement or the commit fails with CLASS_BUSY and

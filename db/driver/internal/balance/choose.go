@@ -91,6 +91,11 @@ func (t *Table) Elsewhere(s Session) (addresses []string) {
 	return addresses
 }
 
+// Promising returns the addresses of Elsewhere except those whose last attempt was abandoned, and would probably be slow.
+func (t *Table) Promising(s Session) []string {
+	return slices.DeleteFunc(t.Elsewhere(s), func(address string) bool { return t.place(address).doubted })
+}
+
 // HasElsewhere reports whether Elsewhere returns an address.
 func (t *Table) HasElsewhere(s Session) bool {
 	return slices.ContainsFunc(t.places, func(p *place) bool { return t.isElsewhere(p, s) })
