@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -8,6 +9,8 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
+	"sync"
 	"time"
 )
 
@@ -27,6 +30,8 @@ type ServerConfig struct {
 	CertificateFile, KeyFile string
 	// Certificate returns the node's certificate. Other members always receive it, and clients if there are no files.
 	Certificate func() *tls.Certificate
+	// Host is the name in the self-signed certificate for clients that cannot use the node's, such as browsers.
+	Host string
 	// Insecure permits HTTP without TLS on addresses that other machines can reach.
 	Insecure bool
 	// Logger receives errors of connections. By default they are discarded.
@@ -56,13 +61,19 @@ func Serve(socket net.Listener, handler http.Handler, config ServerConfig) (*Ser
 		handler = requireTLS(handler)
 	}
 	s := &Server{files: files, served: make(chan error, 2)}
+	forBrowsers := sync.OnceValues(func() (*tls.Certificate, error) {
+		return browserCertificate(cmp.Or(config.Host, "localhost"))
+	})
 	s.listener = listen(socket, &tls.Config{
 		MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"},
 		GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-			if files == nil || hello.ServerName == memberName {
+			switch {
+			case files != nil && hello.ServerName != memberName:
+				return files.current(), nil
+			case slices.Contains(hello.SignatureSchemes, tls.Ed25519):
 				return config.Certificate(), nil
 			}
-			return files.current(), nil
+			return forBrowsers()
 		},
 	}, log)
 	closing, begin := context.WithCancel(context.Background())

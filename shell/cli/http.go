@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -60,11 +62,13 @@ type servedNode struct {
 	api    *httpapi.API // nil without HTTP
 	server *httpapi.Server
 	url    string
+	// selfSigned is set if browsers warn about the certificate at url.
+	selfSigned bool
 }
 
 // openServed opens a node and serves HTTP.
 func (e *Environment) openServed(ctx context.Context, config db.Config, o httpOptions) (*servedNode, error) {
-	if o.address == config.Listen {
+	if o.address == cmp.Or(config.Listen, db.DefaultListen) {
 		o.address = "" // clients use the port too
 	}
 	socket, err := o.listen(e)
@@ -94,6 +98,7 @@ func (e *Environment) openServed(ctx context.Context, config db.Config, o httpOp
 // serve serves HTTP on a socket, which it closes if it returns an error.
 func (s *servedNode) serve(socket net.Listener, config db.Config, o httpOptions) (err error) {
 	o.api.Logger, o.server.Logger, o.server.Certificate, o.api.Console = config.Logger, config.Logger, s.Certificate, console.Handler()
+	o.server.Host, _, _ = net.SplitHostPort(s.Address()) // the node has checked it
 	if s.api, err = httpapi.New(s.node, o.api); err != nil {
 		return errors.Join(usageError("%v", err), socket.Close())
 	}
@@ -102,7 +107,8 @@ func (s *servedNode) serve(socket net.Listener, config db.Config, o httpOptions)
 	}
 	s.AddHealthCheck(s.server.Warnings)
 	url, shared := urlOf(socket.Addr().String(), s.Address(), o.server.Insecure)
-	if s.url = url; shared {
+	s.url, s.selfSigned = url, strings.HasPrefix(url, "https:") && o.server.CertificateFile == ""
+	if shared {
 		s.SetHTTPAddress(url)
 	}
 	return nil
