@@ -3,8 +3,7 @@
 //
 //	node, err := db.Open(ctx, db.Config{
 //		Data:       "data",
-//		Listen:     "10.0.0.1:4001", // the only value that differs between the instances
-//		Join:       []string{"10.0.0.1:4001", "10.0.0.2:4001", "10.0.0.3:4001"},
+//		Join:       []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"}, // the machines of all instances
 //		JoinSecret: os.Getenv("JOIN_SECRET"),
 //		Init:       true,
 //		Logger:     slog.Default(),

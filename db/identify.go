@@ -7,6 +7,8 @@ import (
 	"net"
 
 	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/join"
 	"github.com/rsqld/rsqld/db/internal/trust"
 	"github.com/rsqld/rsqld/db/offline"
@@ -15,37 +17,33 @@ import (
 	"github.com/rsqld/rsqld/transport/identity"
 )
 
-// identify loads the identity of the node, or creates it by joining or founding a cluster.
-func (n *Node) identify(ctx context.Context, conn net.PacketConn) error {
-	var err error
+// loadSelf reads what the data directory says of its node. If it has none, the configuration must permit a new one.
+func (n *Node) loadSelf() (known bool, err error) {
 	if n.secret, err = join.ReadSecret(n.config.JoinSecret); err != nil {
-		return err
+		return false, err
 	}
-	self, known, err := n.dir.Load()
+	n.self, known, err = n.dir.Load()
 	if err == nil && !known {
 		err = n.config.checkCredentials()
 	}
+	return known, err
+}
+
+// identify loads the identity of a known node, or creates one by joining or founding a cluster.
+func (n *Node) identify(ctx context.Context, conn *sockets, known bool) (err error) {
+	if known {
+		n.self, err = offline.FinishRecovery(n.dir, n.self, n.config.LogFiles)
+	} else {
+		n.self, err = n.becomeMember(ctx, conn.packets)
+	}
 	if err != nil {
 		return err
 	}
-	if self, err = offline.FinishRecovery(n.dir, self, n.config.LogFiles); err != nil {
-		return err
-	}
-	n.self = self
-	if known && self.Address != n.address { // clients on this machine compare it with the address that they want
+	if n.self.Address != n.address && !conn.makeshift { // clients on this machine compare it with the one that they want
 		n.self.Address = n.address
 		if err := n.dir.Commit(n.self); err != nil { // the disk may be full
-			n.log.Warn("the new address of the node was not stored", "node", self.Node, "address", n.address, "err", err)
+			n.log.Warn("the new address of the node was not stored", "node", n.self.Node, "address", n.address, "err", err)
 		}
-	}
-	switch {
-	case known && n.secret.IsZero() && (len(n.config.Join) > 0 || n.config.Token != ""):
-		n.log.Info("the directory already contains a node: --join-token is not needed, and --join only if the node cannot find the others", "node", self.Node)
-	case !known:
-		n.self, err = n.becomeMember(ctx, conn)
-	}
-	if err != nil {
-		return err
 	}
 	if n.clusterID, err = n.self.ClusterID(); err != nil {
 		return err
@@ -58,8 +56,36 @@ func (n *Node) identify(ctx context.Context, conn net.PacketConn) error {
 	return n.keyring.Load()
 }
 
+// checkToken notices a join token of another cluster. It refuses to start a node that has founded its own cluster and was
+// always alone, because its user expects it to join, and it would take writes that the other cluster never sees. After a
+// recovery, a restore or a new CA, such a token is only a leftover in the configuration.
+func (n *Node) checkToken() error {
+	state := n.engine.State()
+	if len(n.config.Join) == 0 || len(n.self.Members) > 1 || len(state.Keys) > 1 {
+		return nil
+	}
+	ca := n.keyring.Identity().CA
+	if !join.IsForeignToken(n.config.Token, ca) {
+		return nil
+	}
+	restored, err := files.WasReplaced(n.dir.File("db"))
+	if err != nil {
+		return err
+	}
+	if restored || n.self.Epoch != (identity.Epoch{}) || identity.Number(ca) > 1 {
+		n.log.Warn("this node is a cluster of its own, and ignores the join token", "node", n.self.Node)
+		return nil
+	}
+	return fmt.Errorf("%w: %s contains a cluster of its own, and the join token belongs to another one: "+
+		"to join, use an empty directory with --data, or delete this one with its databases; to keep it, omit --join",
+		fault.ErrUsage, n.dir.Path)
+}
+
 // becomeMember fills an empty data directory by joining or founding a cluster.
 func (n *Node) becomeMember(ctx context.Context, conn net.PacketConn) (datadir.Node, error) {
+	if err := n.checkReachable(); err != nil {
+		return datadir.Node{}, err
+	}
 	joiner := join.New(join.Config{
 		Address: n.address, CreateLog: n.createLog, Dir: n.dir, Log: n.log, Secret: n.secret, Versions: n.versions,
 		CertificateLifetime: n.config.CertificateLifetime, Clock: n.config.Clock, DefaultName: n.config.DefaultName,

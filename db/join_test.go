@@ -2,6 +2,7 @@ package db_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -68,10 +69,7 @@ func TestLearner(t *testing.T) {
 		config.Data = t.TempDir()
 		return tryOpen(t, config)
 	}
-	if _, err := join(db.Config{Join: []string{n1.Address()}, Token: token}); err == nil || !strings.Contains(err.Error(), "admits learners only") {
-		t.Errorf("a voter with a learner's token: %v", err)
-	}
-	learner, err := join(db.Config{Join: []string{n1.Address()}, Token: token, Learner: true, Name: "reader"})
+	learner, err := join(db.Config{Join: []string{n1.Address()}, Token: token, Name: "reader"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -154,5 +152,28 @@ func TestJoinInterrupted(t *testing.T) {
 	}
 	if other := openWith(t, config); other.ID() == admitted.ID() {
 		t.Errorf("a removed node has joined again as %d", other.ID())
+	}
+}
+
+// A node that has founded its own cluster refuses the token of another one. Its own token, or a missing file, is harmless.
+func TestTokenOfAnotherCluster(t *testing.T) {
+	t.Parallel()
+	other, dir := openNode(t, t.TempDir()), t.TempDir()
+	alone := openNode(t, dir)
+	mustRun(t, open(t, alone, dir), "create table t(a)")
+	own := "@" + alone.JoinToken()
+	closeNode(t, alone)
+	start := func(token string) error {
+		n, err := tryOpen(t, db.Config{Data: dir, Join: []string{other.Address()}, Token: token})
+		if err == nil {
+			closeNode(t, n)
+		}
+		return err
+	}
+	if err := start("@" + other.JoinToken()); !errors.Is(err, db.ErrUsage) || !strings.Contains(err.Error(), dir) {
+		t.Errorf("with the other token: %v", err)
+	}
+	if err := errors.Join(start(own), start("@missing")); err != nil {
+		t.Error(err)
 	}
 }

@@ -144,11 +144,15 @@ func (n *Node) openParts(ctx context.Context) error {
 	if err := migrate.Start(ctx, n.dir, n.log); err != nil {
 		return errors.Join(err, n.config.closeSockets())
 	}
-	conn, err := n.listen()
+	known, err := n.loadSelf()
+	if err != nil {
+		return errors.Join(err, n.config.closeSockets())
+	}
+	conn, err := n.listen(ctx)
 	if err != nil {
 		return err
 	}
-	if err := n.identify(ctx, conn.packets); err != nil {
+	if err := n.identify(ctx, conn, known); err != nil {
 		return errors.Join(err, conn.Close())
 	}
 	log, recovered, err := n.openStorage(ctx)

@@ -1,11 +1,14 @@
 package db
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net"
 	"os"
+	"slices"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/transport"
@@ -15,6 +18,8 @@ import (
 type sockets struct {
 	packets net.PacketConn
 	clients []net.Listener
+	// makeshift is set if the network address of the node was not available. The next start tries it again.
+	makeshift bool
 }
 
 func (s *sockets) Close() error {
@@ -27,29 +32,63 @@ func (s *sockets) Close() error {
 
 // listen opens the node's sockets before the node creates or requests anything, so that an error of a socket has no side
 // effects.
-func (n *Node) listen() (*sockets, error) {
+func (n *Node) listen(ctx context.Context) (*sockets, error) {
 	s := &sockets{packets: n.config.PacketConn}
 	if n.config.Listener != nil {
 		s.clients = append(s.clients, n.config.Listener)
 	}
+	n.address = n.config.Advertise
 	if s.packets == nil {
-		packets, clients, err := transport.OpenSockets(n.config.Listen)
-		if errors.As(err, new(*net.DNSError)) {
-			return nil, fmt.Errorf("%w; DNS does not resolve the name in --listen: give an IP address there, and the name in --advertise", err)
+		if err := n.openSockets(ctx, s); err != nil {
+			return nil, err
 		}
-		if err != nil {
-			return nil, fmt.Errorf("%w; choose another --listen, or stop the process that uses it", err)
-		}
-		s.packets, s.clients = packets, append(s.clients, clients)
 		if local := n.listenLocal(); local != nil {
 			s.clients = append(s.clients, local)
 		}
 	}
-	n.address = n.config.Advertise
-	if n.address == "" {
-		n.address = s.packets.LocalAddr().String()
-	}
+	n.address = cmp.Or(n.address, s.packets.LocalAddr().String())
 	return s, nil
+}
+
+// openSockets listens on the first of the listenAddresses that is available.
+func (n *Node) openSockets(ctx context.Context, s *sockets) error {
+	addresses, err := n.listenAddresses(ctx, n.self.Address)
+	if err != nil {
+		return err
+	}
+	var first error
+	for _, address := range addresses {
+		packets, clients, err := transport.OpenSockets(address)
+		if err != nil {
+			first = cmp.Or(first, err)
+			continue
+		}
+		s.packets, s.clients = packets, append(s.clients, clients)
+		if first != nil && !isLoopback(addresses[0]) {
+			s.makeshift = true
+			n.log.Warn("only this machine can reach the node: choose its address with --listen", "err", first)
+		}
+		if n.config.Listen == "" && !isLoopback(address) {
+			n.address = address // it may be a name
+			n.listenForCommands(s)
+		}
+		return nil
+	}
+	if errors.As(first, new(*net.DNSError)) {
+		return fmt.Errorf("%w; DNS does not resolve the name in --listen: give an IP address there, "+
+			"and the name in --advertise", first)
+	}
+	return fmt.Errorf("%w; choose another --listen, or stop the process that uses it", first)
+}
+
+// listenForCommands lets clients on this machine find a node without Config.Listen at their default address.
+func (n *Node) listenForCommands(s *sockets) {
+	l, err := net.Listen("tcp", DefaultListen)
+	if err != nil {
+		n.log.Info("clients on this machine must name the address of the node", "address", n.address, "err", err)
+		return
+	}
+	s.clients = slices.Insert(s.clients, 0, l) // the last one gives the HTTPListener its address
 }
 
 // maxSocketPath is the maximum length of the path of a Unix socket (unix(7)).

@@ -26,6 +26,9 @@ func announce(w io.Writer, n *servedNode, config db.Config, shared string) {
 	if n.url != "" {
 		fmt.Fprintf(w, "HTTP API:     %s\nweb console:  %s/\n", n.url, n.url)
 	}
+	if n.selfSigned {
+		fmt.Fprintln(w, "              a browser warns about its self-signed certificate; --http-cert replaces it")
+	}
 	credential := filepath.Join(config.Data, "admin.pem")
 	if _, err := os.Stat(credential); err != nil { // only the first node has it from the beginning
 		if !isLearner(n, config) {
@@ -40,12 +43,27 @@ func announce(w io.Writer, n *servedNode, config db.Config, shared string) {
 		fmt.Fprintf(w, "get a token:  rsqld token --addr %s --cred %s >%s\n", n.Address(), word(credential), token)
 	}
 	self := db.Member{ID: n.ID(), Address: n.Address()} // a new cluster may not have stored its first member yet
-	if data, address := nextNode(append(n.Members(), self)); address != "" {
-		if config.JoinSecret == "" {
-			shared = " --join-token " + word("@"+token) + shared
-		}
-		fmt.Fprintf(w, "add a node:   rsqld --data %s --listen %s --join %s%s\n", data, address, n.Address(), shared)
+	data, address := nextNode(append(n.Members(), self))
+	if address == "" {
+		announceRemoteJoin(w, n.Address(), token, config.JoinSecret == "", shared)
+		return
 	}
+	if config.JoinSecret == "" {
+		shared = " --join-token " + word("@"+token) + shared
+	}
+	fmt.Fprintf(w, "add a node:   rsqld --data %s --listen %s --join %s%s\n", data, address, n.Address(), shared)
+	fmt.Fprintln(w, "              for nodes on other machines, start this one with --listen and its network address")
+}
+
+// announceRemoteJoin prints the command for a node on another machine. It names the file of the token, because the output
+// of a service goes to logs that others can read.
+func announceRemoteJoin(w io.Writer, address, tokenFile string, needsToken bool, shared string) {
+	if !needsToken {
+		fmt.Fprintf(w, "add a node:   rsqld --join %s%s\n", word(address), shared)
+		return
+	}
+	fmt.Fprintf(w, "add a node:   rsqld --join %s --token @join-token%s\n", word(address), shared)
+	fmt.Fprintf(w, "              on another machine, after you have copied %s there\n", word(tokenFile))
 }
 
 // mustAgree contains the flags that all nodes need alike, or the cluster behaves differently after a failover. So do all

@@ -107,6 +107,9 @@ func findCommand(name string) (command, error) {
 			return c, nil
 		}
 	}
+	if advice := adviceFor(name, commandEquivalents); advice != "" {
+		return command{}, usageError("unknown command %q; %s", name, advice)
+	}
 	if near := repl.Nearest(name, commandNames()); near != "" {
 		return command{}, usageError("unknown command %q; did you mean %s?", name, near)
 	}

@@ -95,6 +95,15 @@ func flagError(flags *pflag.FlagSet, err error) error {
 	if unknown.GetSpecifiedShortnames() != "" {
 		name = "-" + unknown.GetSpecifiedName()
 	}
+	var equivalents []equivalent
+	if flags.Name() == "start" {
+		equivalents = startEquivalents
+	} else if flags.Lookup("addr") != nil {
+		equivalents = clientEquivalents
+	}
+	if advice := adviceFor(unknown.GetSpecifiedName(), equivalents); advice != "" {
+		return usageError("unknown flag %s; %s", name, advice)
+	}
 	if near := repl.Nearest(name, flagNames(flags)); near != "" {
 		return usageError("unknown flag %s; did you mean %s?", name, near)
 	}

@@ -63,7 +63,7 @@ func TestPrecedence(t *testing.T) {
 		t.Errorf("the node gets %+v, want %+v", config, want)
 	}
 	config = startedWith(newWorld())
-	if config.Data != "./rsqld-data" || config.Listen != "127.0.0.1:4001" {
+	if config.Data != "./rsqld-data" || config.Listen != "" {
 		t.Errorf("the defaults are %+v", config)
 	}
 	w = newWorld("start")

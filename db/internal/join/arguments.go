@@ -1,6 +1,7 @@
 package join
 
 import (
+	"crypto/x509"
 	"fmt"
 	"strings"
 
@@ -21,6 +22,12 @@ func readToken(text string) (token identity.Token, err error) {
 		return token, fmt.Errorf("%w: %v", fault.ErrUsage, err)
 	}
 	return token, nil
+}
+
+// IsForeignToken reports whether Config.Token is a token of another CA. A member needs no token, so its file may be gone.
+func IsForeignToken(text string, ca *x509.Certificate) bool {
+	token, err := readToken(text)
+	return text != "" && err == nil && !token.Matches(ca.Raw)
 }
 
 // ReadSecret returns the join secret of Config.JoinSecret, which is the secret itself or @FILE, or no secret if text is

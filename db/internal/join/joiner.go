@@ -145,7 +145,7 @@ func (j *Joiner) joinCluster(ctx context.Context) error {
 	for _, m := range answer.Members {
 		j.joined.Members = append(j.joined.Members, datadir.Member{Node: raft.ID(m.Id), Name: m.Name, Address: m.Address})
 		if m.Id == answer.Node {
-			j.joined.Name = m.Name
+			j.joined.Name, j.joined.Learner = m.Name, m.Learner
 		}
 	}
 	if err := j.createLog([16]byte(answer.Cluster), j.joined.Node, nil); err != nil {
@@ -194,6 +194,9 @@ func (j *Joiner) requestJoin(ctx context.Context, token identity.Token, request 
 			failed = err
 		case answer.Error == "":
 			return answer, nil
+		case !j.learner && errors.Is(refusal(answer), engine.ErrTokenLearner):
+			j.learner = true
+			continue
 		case !answer.Retry:
 			return nil, refusal(answer)
 		default:
@@ -216,11 +219,13 @@ func (j *Joiner) requestJoin(ctx context.Context, token identity.Token, request 
 	}
 }
 
-// refusal returns the error of an answer. Version 1 of the join protocol has only texts, so the one that a joining node
-// acts on is recognized here. TestRefusalOfRemovedNode pins it.
+// refusal returns the error of an answer. Version 1 of the join protocol has only texts, so those that a joining node
+// acts on are recognized here. They are results of entries, and cannot change.
 func refusal(answer *joinpb.JoinAnswer) error {
-	if before, removed := strings.CutSuffix(answer.Error, engine.ErrMemberRemoved.Error()); removed {
-		return fmt.Errorf("%s%w", before, engine.ErrMemberRemoved)
+	for _, known := range []error{engine.ErrMemberRemoved, engine.ErrTokenLearner} {
+		if before, is := strings.CutSuffix(answer.Error, known.Error()); is {
+			return fmt.Errorf("%s%w", before, known)
+		}
 	}
 	return errors.New(answer.Error)
 }

@@ -298,3 +298,9 @@ func SyncFile(files wal.Files, path string) error {
 	}
 	return errors.Join(file.Sync(), file.Close())
 }
+
+// WasReplaced reports whether a restore or a snapshot has ever replaced the database in a directory.
+func WasReplaced(dir string) (bool, error) {
+	g, _, err := FindGeneration(dir)
+	return g.Number > firstNumber, err
+}
