@@ -14,7 +14,8 @@ import (
 // interpreters maps the languages of the examples to commands that read a program from the standard input. All are valid
 // JavaScript, so they need no compiler.
 var interpreters = map[string][]string{
-	"sh": {"sh", "-e"}, "ts": {"node", "--input-type=module"}, "python": {"python3", "-"}, "php": {"php"},
+	"sh": {"sh", "-e"}, "ts": {"node", "--input-type=module"}, "js": {"node", "--input-type=module"},
+	"python": {"python3", "-"}, "php": {"php"},
 }
 
 var codeBlock = regexp.MustCompile("(?s)```([a-z]+)\n(.*?)```")
@@ -49,12 +50,4 @@ func TestExamples(t *testing.T) {
 		t.Errorf("examples were executed in %v", executed)
 	}
 	fmt.Printf("examples=%v\n", executed)
-}
-
-// TestExamplesOfFirstPages executes the README and docs/start.md with the programs in all languages.
-func TestExamplesOfFirstPages(t *testing.T) {
-	languages := map[string]string{"js": "node --input-type=module", "python": "python3 -"}
-	expectCities(t, firstPage(t, "README.md", languages), "Lima,10092000", "Zürich,443037", "Oslo,717710")
-	expectCities(t, firstPage(t, "docs/start.md", languages),
-		"Zürich,443037", "Lima,10092000", "Quito,2800000", "Oslo,717710")
 }

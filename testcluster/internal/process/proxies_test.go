@@ -195,14 +195,14 @@ func (p *proxied) awaitLine(stream io.ReadCloser, text string) {
 	}
 }
 
-// script returns a command that runs the JavaScript of the README, and then more with the same client.
+// script returns a command that runs the JavaScript of docs/libsql.md, and then more with the same client.
 func (p *proxied) script(more string) *exec.Cmd {
-	_, example, _ := strings.Cut(readFile(p.t, "../../../README.md"), "```js\n")
+	_, example, _ := strings.Cut(readFile(p.t, "../../../docs/libsql.md"), "```js\n")
 	example, _, _ = strings.Cut(example, "```")
-	example = p.replace(example, "http://127.0.0.1:4001", "https://"+p.address)
 	c := exec.CommandContext(harness.Timeout(p.t, 2*time.Minute), "node", "--input-type=module", "-e", example+more)
 	c.Dir, c.Stderr = "../../clients/readme", p.t.Output()
-	c.Env = append(os.Environ(), "RSQLD_TOKEN="+p.token, "NODE_EXTRA_CA_CERTS="+filepath.Join(p.dir, "ca.crt"))
+	c.Env = append(os.Environ(), "RSQLD_URL=https://"+p.address, "RSQLD_TOKEN="+p.token,
+		"NODE_EXTRA_CA_CERTS="+filepath.Join(p.dir, "ca.crt"))
 	return c
 }
 

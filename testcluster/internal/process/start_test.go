@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -18,59 +17,88 @@ import (
 )
 
 var (
-	// pageStep matches a block of code, a sentence that tells the reader to pause or continue the first node, or a
-	// command that runs the last program again with arguments.
-	pageStep = regexp.MustCompile("(?s)```([a-z]+)\n(.*?)```|Press (Ctrl-Z) in the first|Type `(fg)` in the first" +
-		"|\n    node city.mjs ([^\n]+)")
-	// startsNode matches a block that keeps its terminal.
-	startsNode = regexp.MustCompile(`^rsqld( --.*)?\n$`)
+	// pageStep matches a block of code, or a sentence that tells the reader to pause, continue or restart the first node.
+	pageStep = regexp.MustCompile("(?s)```([a-z]+)\n(.*?)```|Press Ctrl-Z in the first|Type `fg` in the first" +
+		"|Start the first node again")
+	// startsNodes matches a block whose lines keep their terminals.
+	startsNodes = regexp.MustCompile(`^(rsqld( -.*)?\n)+$`)
+	// setsErr matches a statement of Go whose error a page leaves unchecked.
+	setsErr = regexp.MustCompile(`(?ms)err :?= .*?\)$`)
 )
 
+// pageFunctions are the functions of the script for a page. The reader continues when a node is ready, which a joining
+// voter is only with its vote.
+const pageFunctions = `set -eu
+export RSQLD_LISTEN=127.0.0.1:4001 RSQLD_ADDR=127.0.0.1:4001 # they replace the default address
+nodes=0
+node() {
+	nodes=$((nodes + 1))
+	(unset RSQLD_TOKEN; exec "$@") >node$nodes.log 2>&1 &
+	: ${first:=$!}
+	until grep -qs 'listening on' node$nodes.log; do kill -0 $!; sleep 0.05; done
+	address=$(sed -n 's/^listening on \([^,]*\),.*/\1/p' node$nodes.log)
+	until rsqld health --ready --addr $address >/dev/null 2>&1; do kill -0 $!; sleep 0.05; done
+}
+`
+
 // firstPage executes a page for new users, and returns what its reader sees in the terminal that runs no node. It replaces
-// only the ports. languages has the command for each kind of program that runs besides those in Go.
-func firstPage(t *testing.T, page string, languages map[string]string) string {
+// the ports, and builds the programs in this module.
+func firstPage(t *testing.T, page string) string {
 	t.Helper()
 	root, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := t.TempDir()
-	// The variables replace the default address of the commands.
-	script := "set -eu\nexport RSQLD_LISTEN=127.0.0.1:4001 RSQLD_ADDR=127.0.0.1:4001\n"
-	nodes, program := 0, ""
-	run := func(command string) string {
-		return "(cd '" + root + "/testcluster/clients/node'; " + command + ") <<'END'\n" + program + "END\n"
+	build := func(program string) string {
+		return "cat >city.go <<'END'\n" + program + "END\n" +
+			"go -C '" + root + `' build -ldflags '-s -w' -o "$PWD/city" "$PWD/city.go"` + "\n"
 	}
+	script := pageFunctions
 	for _, found := range pageStep.FindAllStringSubmatch(readFile(t, filepath.Join(root, page)), -1) {
 		switch language, code := found[1], found[2]; {
-		case found[3] != "":
-			script += "kill -STOP $first\n"
-		case found[4] != "":
-			script += "kill -CONT $first\n"
-		case language == "sh" && startsNode.MatchString(code):
-			// The reader continues when the node has printed its addresses, and a joining one has become a voter.
-			nodes++
-			log := "node" + strconv.Itoa(nodes) + ".log"
-			script += "(unset RSQLD_TOKEN; exec " + strings.TrimSpace(code) + ") >" + log + " 2>&1 &\n: ${first:=$!}\n" +
-				"until grep -qs 'listening on' " + log + "; do kill -0 $!; sleep 0.05; done\n" +
-				"while rsqld nodes | grep -q learner; do sleep 0.05; done\n"
-			if strings.Contains(code, "--archive") { // no moment before the first snapshot can be restored
-				script += `until rsqld archive list "file://$PWD/archive" 2>&1 | grep -q '[0-9] to [0-9]'; do sleep 0.05; done` + "\n"
+		case language == "":
+			verb, _, _ := strings.Cut(found[0], " ")
+			script += map[string]string{"Press": "kill -STOP $first", "Type": "kill -CONT $first", "Start": "node rsqld"}[verb]
+			script += "\n"
+		case language == "sh" && startsNodes.MatchString(code):
+			for line := range strings.Lines(code) {
+				script += "node " + line
 			}
 		case language == "sh":
-			script += code
-		case language == "go":
-			driver, body, _ := strings.Cut(code, "\n")
-			script += "cat >city.go <<'END'\npackage main\nimport (\"database/sql\"; \"os\")\n" + driver + "\nfunc main() {" + body +
-				"if err != nil { panic(err) }\n}\nEND\ngo -C '" + root + "' run \"$PWD/city.go\"\n"
-		case languages[language] != "":
-			program = code
-			script += run(languages[language])
-		case found[5] != "" && languages["js"] != "":
-			script += run(languages["js"] + " - " + found[5])
+			script += strings.ReplaceAll(code, "go run city.go", "./city")
+		case language == "console":
+			script += typedSession(code)
+		case strings.HasPrefix(code, "package main"):
+			script += build(code)
+		default:
+			script += build(completed(code)) + "./city\n"
 		}
 	}
-	return runScript(t, dir, script)
+	return runScript(t, t.TempDir(), script)
+}
+
+// typedSession returns a command that types what the transcript of a shell shows. It kills the first node at the comment.
+func typedSession(transcript string) string {
+	command, rest, _ := strings.Cut(strings.TrimPrefix(transcript, "$ "), "\n")
+	command += " <<END\n"
+	for line := range strings.Lines(rest) {
+		if strings.HasPrefix(line, "rsqld> -- Now kill") {
+			command += ".shell kill -9 $first\n"
+		} else if typed, is := strings.CutPrefix(line, "rsqld> "); is {
+			command += typed
+		}
+	}
+	return command + "END\n"
+}
+
+// completed makes a program of an import and some statements. It checks their errors, and prints their variable count.
+func completed(fragment string) string {
+	imported, statements, _ := strings.Cut(fragment, "\n")
+	return "package main\n" + imported + `
+		import ("context"; "database/sql"; "fmt")
+		var ctx, count = context.Background(), 0
+		func main() {` + setsErr.ReplaceAllString(statements, "$0; if err != nil { panic(err) }") +
+		`fmt.Println(count, "cities") }` + "\n"
 }
 
 // runScript executes commands of the manual with free ports, stops the nodes that they have started, and returns the output.
@@ -117,14 +145,19 @@ func expectCities(t *testing.T, out string, rows ...string) {
 	}
 }
 
-// TestReadme proves that the row of the README's Go program returns from the archive. `make clients` adds the others.
+// afterFailover is the output of the README's shell.
+const afterFailover = "name,people\nZürich,443037\nOslo,717710\n"
+
+// TestReadme proves that the shell survives the leader, and that the driver and the embedded node see all rows.
 func TestReadme(t *testing.T) {
 	t.Parallel()
-	expectCities(t, firstPage(t, "README.md", nil), "Lima,10092000")
+	if out := firstPage(t, "README.md"); !strings.Contains(out, afterFailover) || strings.Count(out, "3 cities\n") != 2 {
+		t.Errorf("the page prints\n%s", out)
+	}
 }
 
-// TestGettingStarted proves that the first leader receives the row that was written without it.
+// TestGettingStarted proves that the first leader receives the rows that were written without it.
 func TestGettingStarted(t *testing.T) {
 	t.Parallel()
-	expectCities(t, firstPage(t, "docs/start.md", nil), "Zürich,443037", "Oslo,717710")
+	expectCities(t, firstPage(t, "docs/start.md"), "Zürich,443037", "Lima,10092000", "Quito,2800000", "Oslo,717710")
 }
