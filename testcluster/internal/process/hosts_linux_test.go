@@ -26,7 +26,7 @@ func TestReadmeOnThreeHosts(t *testing.T) {
 		commands += "node " + found[2] + " " + found[1] + "\n"
 	}
 	_, transcript, _ := strings.Cut(readme, "```console\n")
-	commands += "on 2 " + typedSession(transcript)
+	commands += typedSession("on 1 ", transcript)
 
 	dir := t.TempDir()
 	harness.Must(t, os.WriteFile(filepath.Join(dir, "readme.sh"), []byte(commands), 0o600))

@@ -67,7 +67,7 @@ func firstPage(t *testing.T, page string) string {
 		case language == "sh":
 			script += strings.ReplaceAll(code, "go run city.go", "./city")
 		case language == "console":
-			script += typedSession(code)
+			script += typedSession("", code)
 		case strings.HasPrefix(code, "package main"):
 			script += build(code)
 		default:
@@ -77,18 +77,20 @@ func firstPage(t *testing.T, page string) string {
 	return runScript(t, t.TempDir(), script)
 }
 
-// typedSession returns a command that types what the transcript of a shell shows. It kills the first node at the comment.
-func typedSession(transcript string) string {
-	command, rest, _ := strings.Cut(strings.TrimPrefix(transcript, "$ "), "\n")
-	command += " <<END\n"
+// typedSession returns a command that types what the transcript of a shell shows. At the comment, it kills the first node
+// as soon as the table has its row. prefix precedes the commands of rsqld.
+func typedSession(prefix, transcript string) string {
+	command, rest, _ := strings.Cut(prefix+strings.TrimPrefix(transcript, "$ "), "\n")
+	typist := "{ cat <<END\n"
 	for line := range strings.Lines(rest) {
 		if strings.HasPrefix(line, "rsqld> -- Now kill") {
-			command += ".shell kill -9 $first\n"
+			typist += "END\nuntil " + command + " -c 'select * from city' 2>&1 | grep -q Zürich; do sleep 0.05; done\n" +
+				"kill -9 $first; cat <<END\n"
 		} else if typed, is := strings.CutPrefix(line, "rsqld> "); is {
-			command += typed
+			typist += typed
 		}
 	}
-	return command + "END\n"
+	return typist + "END\n} | " + command + "\n"
 }
 
 // completed makes a program of an import and some statements. It checks their errors, and prints their variable count.
