@@ -7,9 +7,10 @@ package verify
 type reason struct{ pkg, names, why string }
 
 var reasons = []reason{
-	{"db/sqlite", "Options.Unicode Options.LikeRanges Library.FingerprintWith",
+	{"db/sqlite", "Options.Unicode Options.LikeRanges Options.NoSeries Library.FingerprintWith",
 		"the execution version selects them, and only the binding may reach into SQLite"},
 	{"db/sqlite", "DescribeBuild", "the engine names the build if its results differ from the stored ones"},
 	{"db/engine", "Engine.VersionInUse", "the node needs the Unicode edition of its cluster"},
 	{"transport", "Config.TakeSocket", "all kinds of connections share one budget of descriptors"},
+	{"db/archive/s3", "Options.Logger", "it warns of ignored settings"},
 }
