@@ -29,7 +29,7 @@ func (n *Node) Connector() *driver.Connector {
 // ConnectorWith is Connector with a configuration. It ignores the fields Addresses, Credential, Cred, Target and
 // Spread. With a Token, the sessions have the rights of its user. Errors wrap [driver.ErrConfig].
 func (n *Node) ConnectorWith(config driver.Config) (*driver.Connector, error) {
-	config.AwaitStart = n.progress.AwaitStart
+	config.AwaitStart = n.AwaitStart
 	return driver.NewLocalConnector(n.address, config, func() (driver.Stream, error) {
 		who := identity.Principal{Name: localClient, Role: identity.RoleAdmin}
 		return n.sessions.OpenLocal(session.Local{Principal: who, Remote: n.address})

@@ -49,6 +49,10 @@ func (n *Node) Ready(ctx context.Context, lag time.Duration) error {
 	return nil
 }
 
+// AwaitStart waits until the node has caught up with its cluster for the first time since Open. The statements of
+// [Node.Connector] do so by themselves.
+func (n *Node) AwaitStart(ctx context.Context) error { return n.progress.AwaitStart(ctx) }
+
 // AddHealthCheck adds a health check for a part of the program outside of the node, such as its HTTP server. The
 // warnings appear in `rsqld status`, the console and the metrics. check is called often and concurrently.
 func (n *Node) AddHealthCheck(check func() []control.Warning) { n.report.AddCheck(check) }

@@ -148,12 +148,17 @@ func (c *Cluster) member(i int) *member {
 	return c.members[i-1]
 }
 
-// awaitVoters waits until the first node's configuration contains all voters and learners.
+// awaitVoters waits until the first node's configuration contains all voters and learners, and all have caught up.
 func (c *Cluster) awaitVoters(ctx context.Context) error {
 	return poll(ctx, func() error {
 		configuration := c.Node(1).Status().Raft.Configuration
 		if len(configuration.Voters) != c.config.Nodes || len(configuration.Learners) != c.config.Learners {
 			return fmt.Errorf("waiting for %d voters and %d learners: the cluster has %v", c.config.Nodes, c.config.Learners, configuration)
+		}
+		for i := 1; i <= c.Size(); i++ {
+			if err := c.Node(i).AwaitStart(ctx); err != nil {
+				return fmt.Errorf("waiting for node %d: %w", i, err)
+			}
 		}
 		return nil
 	})

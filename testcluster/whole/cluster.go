@@ -155,6 +155,7 @@ func (c *Cluster) found() {
 			s := n.db.Status().Raft
 			return len(s.Configuration.Voters) == voters && s.Leader != 0
 		})
+		c.must(n.db.AwaitStart(c.Context()))
 	}
 }
 
