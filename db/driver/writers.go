@@ -107,7 +107,7 @@ func (c *Conn) executeInTurn(ctx context.Context, r packedRequest) (*Results, er
 }
 
 // needsLock reports whether the keyword of a statement proves that the request writes.
-func (r *packedRequest) needsLock() bool {
+func (r packedRequest) needsLock() bool {
 	if r.reads {
 		return false
 	}

@@ -37,7 +37,7 @@ func TestMistakes(t *testing.T) {
 		{"unknown column", []string{"sql", n1.Address, "--cred", cred, "-c", "select nme from sqlite_schema"}, 1, "no such column: nme"},
 		{"unknown flag", []string{"--jion", "127.0.0.1:1"}, 2, "--join"},
 		{"unknown command", []string{"nodse"}, 2, "nodes"},
-		{"no port in an address", []string{"--data", "d", "--listen", "127.0.0.1"}, 2, "HOST:PORT"},
+		{"only a port as an address", []string{"--data", "d", "--listen", "4001"}, 2, "HOST:PORT"},
 		{"all addresses without advertise", []string{"--data", "d", "--listen", "0.0.0.0:0"}, 2, "--advertise"},
 		{"join without token", []string{"--data", "d", "--listen", "127.0.0.1:0", "--join", n1.Address}, 2, "token"},
 		{"mistyped token", []string{"--data", "d", "--listen", "127.0.0.1:0", "--join", n1.Address, "--token", string(wrong)}, 2, "token"},
