@@ -91,12 +91,44 @@ func (s *Stmt) hasUsableRanges() (usable bool, err error) {
 		}
 	}
 	for _, r := range textRanges(programs[0]) {
+		// SQLite ends the main search before it changes that index, but a subquery can run afterwards.
+		if insertsInto(programs, r.root) && mayHaveSubquery(s.SQL()) {
+			return false, nil
+		}
 		usable, err = s.c.lacksBlobs(r)
 		if !usable || err != nil {
 			return false, err
 		}
 	}
 	return usable, nil
+}
+
+// insertsInto reports whether one of the programs adds entries to an index of the main database.
+func insertsInto(programs [][]operation, root int32) bool {
+	for _, program := range programs {
+		var cursors []int32
+		for _, op := range program {
+			switch {
+			case op.opcode == lib.OP_OpenWrite && op.p2 == root && op.p3 == 0:
+				cursors = append(cursors, op.p1)
+			case op.opcode == lib.OP_IdxInsert && slices.Contains(cursors, op.p1):
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// mayHaveSubquery reports whether a write contains SELECT, or IN before the name of a table or a view.
+func mayHaveSubquery(sql string) bool {
+	scanner := sqltext.NewScanner(sql)
+	var last sqltext.Token
+	for t := scanner.Next(); t.Kind != sqltext.End; last, t = t, scanner.Next() {
+		if t.Is("select") || last.Is("in") && t.Text != "(" {
+			return true
+		}
+	}
+	return false
 }
 
 // explained returns a copy of the statement that has the program for its arguments, and does not execute it.

@@ -67,3 +67,34 @@ func rowSet(t *testing.T, s *Stmt) (rows string, steps int64) {
 	}
 	return fmt.Sprint(counts), steps
 }
+
+func TestLikeRangesSeeOwnBlobs(t *testing.T) {
+	c := mustOpen(t, ":memory:", Options{Create: true, BoundedText: true, LikeRanges: true})
+	mustExec(t, c, `CREATE TABLE t(id INTEGER PRIMARY KEY, x TEXT UNIQUE, n); CREATE TABLE u(id INTEGER PRIMARY KEY, n);
+		INSERT INTO t VALUES (1, 'p', 0), (2, 'q', 0); INSERT INTO u VALUES (1, 0), (2, 0);
+		CREATE VIEW found AS SELECT id FROM t WHERE x GLOB 'a*';
+		CREATE TRIGGER stores AFTER UPDATE ON u WHEN new.id = 1 BEGIN INSERT INTO t VALUES (3, x'61', 0); END`)
+	c.SetSwitches(LikeBlobs, false)
+	for _, sql := range []string{ // each finds one blob
+		"INSERT INTO t VALUES (3, x'61', 0) RETURNING (SELECT count(*) FROM t WHERE x GLOB 'a*')",
+		"INSERT INTO t VALUES (3, x'61', 0) RETURNING 3 IN found",
+		"UPDATE t SET x = CAST('a' || id AS BLOB), n = (SELECT count(*) FROM found WHERE id <> t.id) RETURNING n",
+		"UPDATE u SET n = (SELECT count(*) FROM found WHERE id <> u.id) RETURNING n",
+	} {
+		mustExec(t, c, "BEGIN")
+		s, _, err := c.Prepare(sql)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var found int64
+		row, err := s.Step()
+		for ; row; row, err = s.Step() {
+			found += s.ColumnInt64(0)
+		}
+		if err != nil || found != 1 {
+			t.Errorf("%s: found %d blobs, error %v", sql, found, err)
+		}
+		s.Release()
+		mustExec(t, c, "ROLLBACK")
+	}
+}
