@@ -95,6 +95,9 @@ func (e *Environment) archive(ctx context.Context, t target, o *restoreOptions, 
 	if len(args) < 2 || !slices.Contains(archiveActions, args[0]) {
 		return usageError("usage: rsqld archive ACTION ADDRESS; the actions are %s", strings.Join(archiveActions, ", "))
 	}
+	if args[0] != "restore" {
+		o.time, o.index = "", 0 // restrictFlags has warned that they do not apply
+	}
 	moment, err := o.target()
 	if err != nil {
 		return err

@@ -109,3 +109,19 @@ func TestNameIsReusedDuringRestore(t *testing.T) {
 func TestArchiveRestoreRefusesStdout(t *testing.T) {
 	newOperator(t, 0).fails("archive restore -o - file://"+t.TempDir(), 2, "cannot write to stdout")
 }
+
+func TestOwnBackupEndsOrigin(t *testing.T) {
+	o, other := newOperator(t, 0), newOperator(t, 0)
+	other.withDatabases("ann")
+	o.must("database create ann")
+	own, foreign := "restore --all --yes "+savedFrom(o), "restore --all --yes "+savedFrom(other)
+	o.must(foreign)
+	o.must(own)
+	tenant := o.token("user add tenant --database ann")
+	mustContain(t, o.command(foreign).output(t, 1), "ann: failed: the name belongs to another database now")
+	o.fails("sql"+tenant+readName, 1, "no such table")
+}
+
+func TestArchiveVerifyIgnoresMoment(t *testing.T) {
+	newOperator(t, 0).fails("archive verify --time 5m --index 7 file://"+t.TempDir(), 1, "contains no archive")
+}

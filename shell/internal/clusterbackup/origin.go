@@ -49,12 +49,16 @@ func (r *Restore) Ownership(d restore.Database) Ownership {
 	return o
 }
 
-// recordOrigin stores the setting if a later restore needs it, and the cluster can.
+// recordOrigin stores the setting if a later restore needs it, and the cluster can. A database that has its own rows
+// again loses the record of an earlier restore.
 func (r *Restore) recordOrigin(ctx context.Context, d restore.Database, present engine.DatabaseID) error {
 	version, _ := strconv.Atoi(r.status["execution"]) // 0 if the node does not report it
-	isItself := d.ID == engine.DefaultID || r.Saved.Cluster == r.Present.Cluster && d.ID == present
-	if version < firstWithOrigins || isItself || r.isOrigin(d, present) {
+	if version < firstWithOrigins {
 		return nil
 	}
-	return r.set(ctx, map[string]string{originSetting + d.Name: r.origin(d, present)}, nil)
+	name, origin := originSetting+d.Name, r.origin(d, present)
+	if d.ID == engine.DefaultID || r.Saved.Cluster == r.Present.Cluster && d.ID == present {
+		origin = ""
+	}
+	return r.set(ctx, map[string]string{name: origin}, map[string]string{name: r.status["setting."+name]})
 }
