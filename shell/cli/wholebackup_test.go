@@ -68,7 +68,11 @@ func TestRestoreAllIntoReusedName(t *testing.T) {
 
 func TestRestoreAllRefreshesStaging(t *testing.T) {
 	source, staging := newOperator(t, 0), newOperator(t, 0)
-	refresh := func() *world { return staging.command("restore --all --yes " + savedFrom(source)) }
+	dir := t.TempDir()
+	refresh := func() *world {
+		source.must("backup --all --force " + dir)
+		return staging.command("restore --all --yes " + dir)
+	}
 	source.withDatabases("ann", "bob")
 	refresh().output(t, 0)
 	own := staging.token("user add tester --database ann")
@@ -86,7 +90,7 @@ func TestRestoreAllRefreshesStaging(t *testing.T) {
 			t.Errorf("the status after %s is\n%s", line, status)
 		}
 	}
-	staging.must("restore --all --yes --same-owner " + savedFrom(source)) // the earlier version records nothing
+	staging.must("restore --all --yes --same-owner " + dir) // the earlier version records nothing
 }
 
 func TestNameIsReusedDuringRestore(t *testing.T) {
