@@ -46,6 +46,17 @@ func TestEditor(t *testing.T) {
 	b.shows("#results .export", "Nothing was exported: integer overflow")
 }
 
+func TestEditorStopsAtError(t *testing.T) {
+	n := startNode(t)
+	n.sql("create table c(email not null); insert into c values('kept')")
+	b := n.signIn("write")
+	b.run("begin; insert into c values(null); drop table c; commit")
+	b.shows("#results .skipped", "Skipped 2 statements after the error. A transaction is open")
+	b.run("rollback; select * from c; select nothing from c; drop table c")
+	b.shows("#results .skipped", "Skipped 1 statement after the error. No transaction is open")
+	b.shows("#results td", "kept")
+}
+
 // checkFormats proves that no text becomes a formula in a CSV file, and that both formats keep all values apart.
 func checkFormats(b *browser) {
 	b.Helper()

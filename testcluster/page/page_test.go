@@ -138,6 +138,7 @@ func TestSQL(t *testing.T) {
 	b.look(1024, 768, "light")
 	b.do(chromedp.Navigate(url))
 	b.until(`document.querySelector("#login").open`)
+	b.until(`document.activeElement.id === "token"`)
 	b.checkAccessibility("the login")
 	b.do(chromedp.SendKeys("#token", token+"\r"))
 	b.until(`document.querySelector(".node.leader")`)

@@ -51,9 +51,10 @@ export async function run(sql = chosen(), explain = false) {
   remember(sql);
   results.replaceChildren();
   const stopClock = showClock();
-  let wrote, failed;
+  let wrote, failed, begun = 0;
   try {
     for (const { sql } of statements) {
+      begun++;
       const text = explain ? `explain query plan ${sql}` : sql, reads = isQuery(text);
       const readOnly = reads || explain || byId("readonly").checked;
       const result = await session().execute(text, { level: byId("level").value, readOnly, signal: running.signal, limit: reads ? maxRows : Infinity });
@@ -66,12 +67,23 @@ export async function run(sql = chosen(), explain = false) {
     results.append(failure({ message: error.message }));
   }
   stopClock();
+  if (begun < statements.length) results.append(skipped(statements.length - begun));
   showSession();
   if (wrote && /\b(create|drop|alter)\b/i.test(sql)) tables();
   if (wrote && session().transaction === "none" && !isBound()) await showPath(wrote);
   running = null;
   busy(false);
   return !failed;
+}
+
+/** skipped tells what an error has left undone. @param {number} n the number of statements after it */
+function skipped(n) {
+  const state = {
+    none: "No transaction is open.",
+    open: "A transaction is open: continue it, or undo it with ROLLBACK.",
+    failed: "The transaction has failed: end it with ROLLBACK.",
+  }[session().transaction];
+  return html("p", { class: "quiet skipped" }, `Skipped ${count(n, "statement")} after the error. ${state}`);
 }
 
 /** again executes a query once more, in the open transaction if there is one, and throws its error. The node lets it only read. */
