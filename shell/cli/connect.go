@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"path/filepath"
 	"slices"
 	"time"
 
+	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/shell/repl"
@@ -23,6 +25,12 @@ type driverCluster struct {
 	config     driver.Config
 	connectors map[string]*driver.Connector // by the name of the database
 	last       *driver.Connector            // opened the last session; nil before the first one
+
+	keys   string // the data directory that issues the credential, which soon expires; may be empty
+	pinned string // the address at which sessions stay; may be empty
+	// former are the connectors before the last move, and seen is the newest log entry of all earlier ones.
+	former map[string]*driver.Connector
+	seen   uint64
 }
 
 // connect returns the cluster of a target. It does not open a connection.
@@ -51,7 +59,11 @@ func connect(t target) (cluster, error) {
 			return nil, err
 		}
 	}
-	return &driverCluster{config: config, connectors: map[string]*driver.Connector{}}, nil
+	c := &driverCluster{config: config, connectors: map[string]*driver.Connector{}}
+	if t.held != nil && t.data != "" {
+		c.keys, err = filepath.Abs(t.data)
+	}
+	return c, err
 }
 
 // identify sets the credential. It replaces that of a data source name.
@@ -89,6 +101,15 @@ func (c *driverCluster) connector(database string) (*driver.Connector, error) {
 	}
 	config := c.config
 	config.Database, config.Addresses = database, slices.Clone(config.Addresses)
+	if c.pinned != "" {
+		config.Addresses, config.NoDiscovery, config.Target = []string{c.pinned}, true, ""
+	}
+	if c.keys != "" {
+		var err error
+		if config.Cred, _, err = db.KeyHolder(c.keys); err != nil {
+			return nil, err
+		}
+	}
 	if c.last != nil && !config.NoDiscovery {
 		for _, member := range c.last.Members() {
 			if !slices.Contains(config.Addresses, member.Address) {
@@ -114,12 +135,41 @@ func (c *driverCluster) Open(ctx context.Context, database string) (repl.Client,
 		return nil, err
 	}
 	c.last = connector
+	conn.SetMinIndex(c.seen)
 	return repl.Session{Conn: conn}, nil
 }
 
-// Close closes all sessions.
-func (c *driverCluster) Close() (err error) {
+// move implements repl.Options.Connect. The new session sees the writes of the earlier ones. If it cannot be opened,
+// the cluster stays at its node.
+func (c *driverCluster) move(ctx context.Context, database, address string) (repl.Client, error) {
+	unused := c.former
+	c.former = nil
+	if err := closeConnectors(unused); err != nil {
+		return nil, err
+	}
+	moved := *c
+	moved.pinned, moved.former, moved.connectors = address, c.connectors, map[string]*driver.Connector{}
 	for _, connector := range c.connectors {
+		moved.seen = max(moved.seen, connector.Index())
+	}
+	client, err := openSession(ctx, &moved, database)
+	if err != nil {
+		return nil, errors.Join(err, closeConnectors(moved.connectors))
+	}
+	*c = moved
+	return client, nil
+}
+
+// members implements repl.Options.Members. A session must have been opened.
+func (c *driverCluster) members() []driver.Member { return c.last.Members() }
+
+// Close closes all sessions.
+func (c *driverCluster) Close() error {
+	return errors.Join(closeConnectors(c.connectors), closeConnectors(c.former))
+}
+
+func closeConnectors(connectors map[string]*driver.Connector) (err error) {
+	for _, connector := range connectors {
 		err = errors.Join(err, connector.Close())
 	}
 	return err

@@ -145,11 +145,11 @@ func (e *Environment) fillDemo(ctx context.Context, c demoCluster, file string) 
 	if file == "" {
 		return nil
 	}
-	err := e.restore(ctx, demoTarget(c), file, "", true)
-	if err != nil || !e.interactive(nil) {
+	if err := e.restore(ctx, demoTarget(c), file, "", true); err != nil {
 		return err
 	}
-	fmt.Fprintf(e.Stderr, "%s itself does not change; .backup FILE writes the database to another file\n\n", repl.Visible(file))
+	fmt.Fprintf(e.Stderr, "note: this is a temporary copy, and %s itself does not change; .backup FILE saves it\n",
+		repl.Visible(file))
 	return nil
 }
 
@@ -252,6 +252,8 @@ func (e *Environment) welcome(c demoCluster, dir string) {
 		{2, ".demo kill 2", "kill a node"},
 		{2, ".demo restart 2", "restart it"},
 		{3, ".demo partition 1 2,3", "partition the network"},
+		{3, ".connect n1", "stay at n1, which refuses writes"},
+		{3, ".connect any", "let the shell move again"},
 		{3, ".demo heal", "end the partition"},
 		{3, ".demo slow 3 200ms", "delay the messages of a node"},
 		{1, ".demo add", "add a voter"},

@@ -1,6 +1,13 @@
 package cli
 
-import "testing"
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/rsqld/rsqld/testcluster"
+)
 
 // TestFileThatIsNoDatabase proves that the content of a file selects the hint, before a cluster is started.
 func TestFileThatIsNoDatabase(t *testing.T) {
@@ -20,5 +27,19 @@ func TestFileThatIsNoDatabase(t *testing.T) {
 		if err := checkDemoFile(writeFile(t, t.TempDir(), "file", content)); err != nil {
 			t.Errorf("%q: %v", content, err)
 		}
+	}
+}
+
+func TestScriptIsToldOfTheCopy(t *testing.T) {
+	const dump = "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE t(a);\nCOMMIT;\n"
+	t.Chdir(t.TempDir())
+	writeFile(t, ".", "app.sql", dump)
+	w := newWorld("demo", "1", "app.sql")
+	w.connect, w.Stdin = connect, strings.NewReader("insert into t values(1);")
+	w.startDemo = func(ctx context.Context, nodes, _ int, dir string, _ *slog.Logger) (demoCluster, error) {
+		return testcluster.Start(ctx, testcluster.Config{Nodes: nodes, Dir: dir})
+	}
+	if code := w.run(); code != 0 || !strings.Contains(w.err.String(), "app.sql itself does not change") {
+		t.Errorf("it exits with %d: %s", code, w.err.String())
 	}
 }

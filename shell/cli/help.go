@@ -87,8 +87,12 @@ func printFlags(w io.Writer, c command) {
 	sets := make([]pflag.FlagSet, len(groups))
 	flags, _ := c.flags()
 	flags.VisitAll(func(f *pflag.Flag) {
+		name := f.Name
+		if f.Usage == dataUsage { // elsewhere, --data is no credential
+			name = "cred"
+		}
 		i := slices.IndexFunc(groups, func(g flagGroup) bool {
-			return slices.ContainsFunc(g.prefixes, func(prefix string) bool { return strings.HasPrefix(f.Name, prefix) })
+			return slices.ContainsFunc(g.prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 		})
 		sets[max(i, 0)].AddFlag(f)
 	})

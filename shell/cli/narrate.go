@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -209,6 +210,7 @@ func (n *narrator) partition(ctx context.Context, texts []string) error {
 	n.say("the network is partitioned: %s. Only the side with a majority of the %d voters can commit entries. "+
 		"A leader on another side steps down.",
 		strings.Join(texts, " | "), term.Voters)
+	defer n.suggestMinority(ctx, groups, term.Voters)
 	for _, group := range groups {
 		for _, i := range group {
 			if i == before && n.votes(group...) > term.Voters/2 {
@@ -219,6 +221,19 @@ func (n *narrator) partition(ctx context.Context, texts []string) error {
 	}
 	n.succession(ctx, begun, 0, term)
 	return nil
+}
+
+// suggestMinority tells how to reach a side without a majority, which the shell would leave by itself.
+func (n *narrator) suggestMinority(ctx context.Context, groups [][]int, voters int) {
+	for _, group := range groups {
+		running := slices.IndexFunc(group, func(i int) bool { return n.cluster.State(i).Role != "" })
+		if running >= 0 && n.votes(group...) <= voters/2 {
+			leads := func(i int) bool { return n.cluster.State(i).Role == "leader" }
+			n.await(ctx, func() bool { return !slices.ContainsFunc(group, leads) }) // it would still accept a write
+			n.say("to see a minority refuse writes, stay there with .connect n%d.", group[running])
+			return
+		}
+	}
 }
 
 func (n *narrator) heal(ctx context.Context) error {

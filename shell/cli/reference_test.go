@@ -46,7 +46,13 @@ const otherVariables = `
 `
 
 // connectionFlags are listed once for all commands that have --addr.
-var connectionFlags = []string{"addr", "cred", "token", "login"}
+var connectionFlags = []string{"addr", "cred", "token", "login", "data"}
+
+// isConnectionFlag reports whether a flag is one of these, and not only has the name of one.
+func isConnectionFlag(f *pflag.Flag) bool {
+	client, _ := healthCommand().flags()
+	return slices.Contains(connectionFlags, f.Name) && f.Usage == client.Lookup(f.Name).Usage
+}
 
 // TestReference proves that the reference of the manual is what the program says. With -rewrite, it writes the page.
 func TestReference(t *testing.T) {
@@ -107,7 +113,7 @@ func writeFlags(w io.Writer) {
 		flags, _ := c.flags()
 		var rows strings.Builder
 		flags.VisitAll(func(f *pflag.Flag) {
-			if !f.Hidden && (flags.Lookup("addr") == nil || !slices.Contains(connectionFlags, f.Name)) {
+			if !f.Hidden && !isConnectionFlag(f) {
 				writeFlag(&rows, f)
 			}
 		})

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/rsqld/rsqld/db"
@@ -15,7 +16,8 @@ import (
 // packageData is the data directory of the service that the packages install.
 const packageData = "/var/lib/rsqld"
 
-var errEmptyCredential = usageError("no credential: --cred, --token or its variable is empty; unset it to use a login")
+var errEmptyCredential = usageError("no credential: --cred, --token or its variable is empty; unset it to use " +
+	"a login or the files of a node, with which `rsqld user token NAME` prints a new token")
 
 // resolve completes the result of selectTarget. Without a credential of its own, the target gets the first of these that
 // exists: that of the default data directory, the current login, and the keys of the node on this machine. A login and a
@@ -26,6 +28,8 @@ func (e *Environment) resolve(t target) (_ target, err error) {
 	case t.isResolved:
 	case t.badUser != nil:
 		return t, t.badUser
+	case t.data != "" && t.held == nil:
+		t, err = t.withDirectory()
 	case t.login != "":
 		t, err = e.withLogin(t, t.login)
 	case given:
@@ -38,10 +42,30 @@ func (e *Environment) resolve(t target) (_ target, err error) {
 	return t, err
 }
 
+// withDirectory completes a target by the node of --data. Its admin.pem is preferred, because a credential from its
+// keys soon expires.
+func (t target) withDirectory() (target, error) {
+	if _, err := os.Stat(filepath.Join(t.data, "node.json")); err != nil {
+		return t, usageError("--data needs the data directory of a node: %w", err)
+	}
+	credential, address, err := db.KeyHolder(t.data)
+	if err != nil {
+		return t, usageError("no credential: use --token or `rsqld login`; %w", err)
+	}
+	t.held, t.token, t.address = credential, "", cmp.Or(t.address, address)
+	if admin := filepath.Join(t.data, filepath.Base(defaultCredential)); isFile(admin) {
+		t.held, t.credential = nil, admin
+	}
+	return t, nil
+}
+
 // withStoredCredential completes a target by the current login or the keys of this machine's node, if there are any.
 func (e *Environment) withStoredCredential(t target) (target, error) {
 	name, err := e.logins.current()
 	data := cmp.Or(e.env("RSQLD_DATA"), e.packageData)
+	if !hasNode(data) && e.env("RSQLD_DATA") == "" {
+		data = defaultData
+	}
 	switch {
 	case err != nil:
 		return t, usageError("reading the name of the current login: %w", err)

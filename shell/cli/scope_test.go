@@ -29,7 +29,7 @@ var flagValues = map[string]string{
 
 // laterFlags contains the flags that act only on rows, errors or files, in situations that the tests of their command set up.
 var laterFlags = map[string]string{
-	"sql": "format keep-going", "backup": "force",
+	"sql": "format csv keep-going", "backup": "force",
 	"archive list":    "epoch",
 	"archive verify":  "epoch accept-gaps-before work",
 	"archive restore": "time index epoch output data work into allow-suspect database",
@@ -48,7 +48,7 @@ func TestEachOptionCounts(t *testing.T) {
 			name := strings.TrimSpace(c.name + " " + action)
 			var ignored []string
 			flags.VisitAll(func(flag *pflag.Flag) {
-				if !isClient(flags) || slices.Contains([]string{"addr", "cred", "token", "login", "yes"}, flag.Name) {
+				if !isClient(flags) || isConnectionFlag(flag) || flag.Name == "yes" {
 					return // see TestSelection; and an action that never asks obeys --yes
 				}
 				line := name + " " + operands[name]

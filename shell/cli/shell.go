@@ -33,10 +33,27 @@ func (e *Environment) withShell(ctx context.Context, t target, options repl.Opti
 	}
 	shell, err := e.newShell(client, options)
 	if err == nil {
+		offerNodes(shell, cluster, t)
 		err = shellExit(ctx, shell, run(shell))
-		client = shell.Client // .use replaces it
+		client = shell.Client // .use and .connect replace it
 	}
 	return errors.Join(err, client.Close(), cluster.Close())
+}
+
+// offerNodes lets a shell choose its node. The restrictions of an inherited database move with it.
+func offerNodes(shell *repl.Shell, c cluster, t target) {
+	nodes, hasNodes := c.(*driverCluster)
+	if !hasNodes {
+		return
+	}
+	shell.Members = nodes.members
+	shell.Connect = func(ctx context.Context, database, address string) (repl.Client, error) {
+		client, err := nodes.move(ctx, database, address)
+		if _, isGuarded := shell.Client.(inheritedSession); isGuarded && err == nil {
+			return t.guard(client)
+		}
+		return client, err
+	}
 }
 
 // newShell returns a shell that uses the session and the streams of the environment.

@@ -55,6 +55,10 @@ func sqlCommand() command {
 			flags.VarP(inputs{&list, false}, "command", "c", "run an SQL string or a dot command, may be repeated")
 			flags.VarP(inputs{&list, true}, "file", "f", "run a file, - is stdin, may be repeated")
 			mode := choose(flags, "format", "", "output mode (default box on a terminal, else csv)", repl.Modes)
+			for _, name := range formatFlags {
+				flags.Bool(name, false, "short for --format "+name)
+			}
+			withoutVariables(flags, formatFlags...)
 			level := choose(flags, "level", "", levelUsage, repl.Levels)
 			flags.BoolVar(&options.KeepGoing, "keep-going", false, "continue after an error, except of .use; the exit code is still 1")
 			t.databaseFlag(flags, "use")
@@ -66,6 +70,9 @@ func sqlCommand() command {
 					return usageError("%s is a file: rsqld %[1]s opens a copy of it, and rsqld restore %[1]s loads it into a cluster", args[0])
 				case len(args) > 0:
 					return usageError("unexpected argument %q; use -c to run SQL", args[0])
+				}
+				if err := applyFormatFlags(flags, mode); err != nil {
+					return err
 				}
 				t.level = *level
 				options.Mode, options.Level = *mode, t.readLevel()
@@ -79,6 +86,23 @@ func sqlCommand() command {
 			}
 		},
 	}
+}
+
+// formatFlags are the output modes that have a flag of their own, as in sqlite3.
+var formatFlags = []string{"csv", "json"}
+
+func applyFormatFlags(flags *pflag.FlagSet, mode *string) error {
+	isChosen := onCommandLine(flags, "format")
+	for _, name := range formatFlags {
+		if flags.Lookup(name).Value.String() != "true" {
+			continue
+		}
+		if isChosen && *mode != name {
+			return usageError("the command line selects the formats %s and %s: give one of them", *mode, name)
+		}
+		*mode, isChosen = name, true
+	}
+	return nil
 }
 
 // sql opens a session and runs the input in a shell.

@@ -62,7 +62,8 @@ func TestConnecting(t *testing.T) {
 	w = newWorld("sql", "-c", "select 1")
 	delete(w.variables, "RSQLD_CRED")
 	t.Chdir(t.TempDir())
-	w.expect(t, 2, "", "no credential: use --cred FILE or RSQLD_CRED, or a user's token with --token @FILE or RSQLD_TOKEN, or store one with `rsqld login`; ./rsqld-data/admin.pem does not exist")
+	w.expect(t, 2, "", "no credential: use --cred FILE or RSQLD_CRED, or a user's token with --token @FILE or RSQLD_TOKEN, "+
+		"or a voter's directory with --data DIR, or store one with `rsqld login`; ./rsqld-data/admin.pem does not exist")
 	if err := errors.Join(os.Mkdir("rsqld-data", 0o700), os.WriteFile(filepath.FromSlash(defaultCredential), nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}

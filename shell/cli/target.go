@@ -42,10 +42,17 @@ type target struct {
 	selection
 }
 
+// dataUsage describes --data where it selects the connection.
+const dataUsage = "connect as administrator to the voter with the data directory `DIR`"
+
 // flags defines the flags that select a cluster and a user.
 func (t *target) flags(flags *pflag.FlagSet) {
 	t.addressFlags(flags)
 	flags.Var((*nonEmpty)(&t.login), "login", "use the stored login `NAME` (default: the current one, if no other credential is given)")
+	if flags.Lookup("data") == nil { // archive and user have their own
+		flags.Var((*nonEmpty)(&t.data), "data", dataUsage)
+		withoutVariables(flags, "data")
+	}
 }
 
 // addressFlags defines --addr, --cred and --token.
@@ -100,7 +107,9 @@ func (t target) findCredential() (string, error) {
 		return t.credential, nil
 	}
 	if !hasLocalCredential() {
-		return "", usageError("no credential: use --cred FILE or RSQLD_CRED, or a user's token with --token @FILE or RSQLD_TOKEN, or store one with `rsqld login`; ./%s does not exist"+
+		return "", usageError("no credential: use --cred FILE or RSQLD_CRED, or a user's token with --token @FILE "+
+			"or RSQLD_TOKEN, or a voter's directory with --data DIR, or store one with `rsqld login`; "+
+			"./%s does not exist"+
 			" (the first node of a cluster writes admin.pem into its data directory)", defaultCredential)
 	}
 	return defaultCredential, nil

@@ -36,7 +36,6 @@ func userCommand() command {
 		define: func(flags *pflag.FlagSet) action {
 			var t target
 			var o userOptions
-			t.flags(flags)
 			flags.String("role", "", "permissions of the user, `ROLE`: read, write or admin (default of add: write)")
 			flags.Var(new(nonEmpty), "database", "with add: bind the user to the database `NAME`, which its token then selects "+
 				"(default: the user may use all); with token, revoke or remove: fail unless the user is bound to it")
@@ -47,6 +46,7 @@ func userCommand() command {
 			flags.BoolVar(&o.disable, "disable", false, "with set: reject the user until --enable")
 			flags.BoolVar(&o.enable, "enable", false, "with set: accept the user again")
 			flags.StringVar(&o.data, "data", "", "use the keys in `DIR`, the data directory of a voter on this machine, instead of a credential")
+			t.flags(flags)
 			withoutVariables(flags, "database", "id")
 			onlyWith(flags, "add,token", "output")
 			variablesFor(flags, "add,set,token", "role", "ttl") // control.UserOptions judges the flags

@@ -46,7 +46,8 @@ func builtins() []Command {
 		{".shell", "COMMAND", "run a command of the operating system", 1, restOfLine, dotShell},
 		{".edit", "", "change the last statement with $EDITOR, and run it", 0, 0, dotEdit},
 	}
-	return slices.Concat(commands, parameterCommands(), outputCommands(), schemaCommands(), databaseCommands(), clusterCommands(), watchCommands(), importCommands(), exportCommands(), restoreCommands())
+	return slices.Concat(commands, parameterCommands(), outputCommands(), schemaCommands(), databaseCommands(),
+		connectCommands(), clusterCommands(), watchCommands(), importCommands(), exportCommands(), restoreCommands())
 }
 
 // isCommand reports whether a line that does not continue a statement is a dot command, or means one.
@@ -56,11 +57,12 @@ func isCommand(line string) bool {
 	return habit || strings.HasPrefix(line, ".") || strings.HasPrefix(line, `\`)
 }
 
-// dot runs a line that contains a dot command. A .use that fails ends every script, because the rest is meant for another database.
+// dot runs a dot command of a script. A .use that fails ends every script, because the rest is meant for another
+// database.
 func (s *Shell) dot(ctx context.Context, name string, number int, line string) error {
 	line = strings.TrimSpace(line)
 	before := s.failures
-	if err := s.runDot(ctx, name, number, line); err != nil || s.failures == before || s.reading == nil {
+	if err := s.runDot(ctx, name, number, line); err != nil || s.failures == before {
 		return err
 	}
 	if command, _, err := s.findCommand(line); err != nil || command.Name != ".use" {

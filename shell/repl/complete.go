@@ -1,8 +1,9 @@
 package repl
 
 import (
+	"cmp"
 	"context"
-	"path/filepath"
+	"maps"
 	"slices"
 	"strings"
 
@@ -24,38 +25,67 @@ var keywords = strings.Fields(`
 	SELECT SET STRICT TABLE THEN TIES TO TRANSACTION TRIGGER UNBOUNDED UNION UNIQUE UPDATE USING VALUES VIEW VIRTUAL
 	WHEN WHERE WINDOW WITH WITHOUT`)
 
-// Complete returns the possible completions of the word before pos, a position in runes: names of tables and columns,
-// keywords in the case of the typed text, dot commands and their arguments. It returns none inside of a string or a
-// comment.
-func (s *Shell) Complete(line string, pos int) (head string, completions []string, tail string) {
-	runes := []rune(line)
-	before, tail := string(runes[:pos]), string(runes[pos:])
-	if strings.HasPrefix(strings.TrimLeft(before, " \t"), ".") {
-		return s.completeCommand(before, tail)
-	}
-	table, name := lastName(before)
-	if name.Kind == sqltext.Word || strings.Contains("\"`]", name.Closing()) && name.Open {
-		s.refresh(context.Background(), false)
-		return before[:name.Pos], keepWord(name.Text, s.completeName(table, name)), tail
-	}
-	return before, nil, tail
+// The keywords that begin a statement, and those that may stand where an expression is expected.
+var (
+	verbs = strings.Fields(`ALTER ANALYZE BEGIN COMMIT CREATE DELETE DROP END EXPLAIN INSERT PRAGMA REINDEX RELEASE
+		REPLACE ROLLBACK SAVEPOINT SELECT UPDATE VACUUM VALUES WITH`)
+	expressionWords = strings.Fields(`BETWEEN CASE CAST CHECK CONFLICT CONSTRAINT CURRENT_DATE CURRENT_TIME
+		CURRENT_TIMESTAMP DISTINCT EXISTS FOREIGN IN LIKE NOT NULL PARTITION PRIMARY ROWID SELECT UNIQUE WHEN`)
+)
+
+// builtinSources contains the columns of what every database offers after FROM.
+var builtinSources = map[string]string{
+	"generate_series(":   "value",
+	"json_each(":         "key value type atom id parent fullkey path",
+	"json_tree(":         "key value type atom id parent fullkey path",
+	"pragma_table_info(": "cid name type dflt_value pk",
+	"sqlite_schema":      "type name tbl_name rootpage sql",
 }
 
-// lastName returns the name at the end of text, which may lack its closing quote, and the name before its dot. After a
-// dot the name is empty.
-func lastName(text string) (table, name sqltext.Token) {
-	var last [3]sqltext.Token
+// listings contains the queries for names that are too rarely needed to keep a copy.
+var listings = map[slot]string{
+	slotIndex:   `SELECT name FROM sqlite_schema WHERE type = 'index' AND sql IS NOT NULL ORDER BY name`,
+	slotTrigger: `SELECT name FROM sqlite_schema WHERE type = 'trigger' ORDER BY name`,
+	slotPragma:  `SELECT name FROM builtin.pragma_pragma_list ORDER BY name`,
+}
+
+// Complete returns the possible completions of the word before pos, a position in runes: the tables, columns, functions
+// and keywords that fit there, or dot commands and their arguments. It returns none inside of a string or a comment.
+// The line may contain line feeds, and continues the incomplete statement of Interact.
+func (s *Shell) Complete(line string, pos int) (head string, completions []string, tail string) {
+	ctx, cancel := context.WithTimeout(context.Background(), schemaTimeout)
+	defer cancel()
+	runes := []rune(line)
+	before, tail := string(runes[:pos]), string(runes[pos:])
+	begin := strings.LastIndexByte(before, '\n') + 1
+	splitter, current := newInputSplitter(), before[begin:]
+	if _, err := stepsOf(splitter, s.entered+before[:begin]); err != nil {
+		return before, nil, tail
+	}
+	var word string
+	if !splitter.Pending() && isCommand(current) {
+		word, completions = s.completeCommand(ctx, current)
+	} else {
+		word, completions = s.completeSQL(ctx, splitter.incomplete()+current, tail)
+	}
+	if len(word) > len(current) { // a quoted name that began on an earlier line
+		return before, nil, tail
+	}
+	return before[:len(before)-len(word)], keepWord(word, completions), tail
+}
+
+// lastWord returns the name at the end of a text, which may be empty or lack its closing quote. ok is false if no name
+// can stand there.
+func lastWord(text string) (word sqltext.Token, ok bool) {
 	s := sqltext.NewScanner(text)
 	for t := s.Token(); t.Kind != sqltext.End; t = s.Token() {
-		last = [3]sqltext.Token{last[1], last[2], t}
+		word = t
 	}
-	switch {
-	case last[2].Text == ".":
-		return last[1], sqltext.Token{Kind: sqltext.Word, Pos: len(text)}
-	case last[1].Text == ".":
-		return last[0], last[2]
+	switch word.Kind {
+	case sqltext.End, sqltext.Space, sqltext.Operator, sqltext.Semicolon:
+		return sqltext.Token{Kind: sqltext.Word, Pos: len(text)}, true
 	}
-	return sqltext.Token{}, last[2]
+	return word, word.Kind == sqltext.Word || word.Open && strings.Contains("\"`[", word.Text[:1])
 }
 
 // keepWord gives all candidates the spelling of the typed word if there are several. The editor replaces the word by
@@ -69,41 +99,127 @@ func keepWord(word string, candidates []string) []string {
 	return candidates
 }
 
-// completeName returns the tables and columns that begin with a name, and the keywords if the name is not qualified.
-// After an opening quote it returns quoted names. Elsewhere it omits names that need quotes.
-func (s *Shell) completeName(table, name sqltext.Token) (found []string) {
-	known := s.schema.tables()
-	if owner, qualified := table.Name(); qualified {
-		known = slices.DeleteFunc(known, func(table string) bool { return !sameName(table, owner) })
+// completeSQL returns the word at the end of before, and its completions. Keywords and functions are so many that they
+// need a first letter, whose case they get.
+func (s *Shell) completeSQL(ctx context.Context, before, after string) (_ string, found []string) {
+	word, ok := lastWord(before)
+	if !ok {
+		return "", nil
 	}
-	var names []string
-	if table.Kind == sqltext.End {
-		names = slices.Clone(known)
-	}
-	for _, table := range known {
-		names = append(names, s.schema.columns[table]...)
-	}
-	for _, candidate := range names {
-		if name.Open {
-			quote := name.Text[:1]
-			if !strings.Contains(candidate, name.Closing()) {
-				found = matching(found, name.Text, quote+candidate, quote+candidate+name.Closing())
-			}
-		} else if sqltext.First(candidate).Text == candidate {
-			found = matching(found, name.Text, candidate, candidate)
+	o := outlineOf(before[:word.Pos], strings.TrimPrefix(after, word.Closing()))
+	names, builtin := s.candidates(ctx, o)
+	var quoted []string
+	for _, name := range names {
+		switch first := sqltext.First(name); {
+		case word.Open && strings.Contains(name, word.Closing()):
+		case word.Open:
+			found = matching(found, word.Text, word.Text[:1]+name, word.Text[:1]+name+word.Closing())
+		case first.Text == name && first.Kind == sqltext.Word && isName(first):
+			found = matching(found, word.Text, name, name)
+		default:
+			quoted = matching(quoted, word.Text, name, sqltext.QuoteName(name))
 		}
 	}
-	if table.Kind != sqltext.End || name.Open {
-		return found
+	if word.Text == "" {
+		return "", append(found, quoted...)[:min(maxCompletions, len(found)+len(quoted))]
 	}
-	for _, keyword := range keywords {
-		shown := strings.ToLower(keyword)
-		if name.Text[0] >= 'A' && name.Text[0] <= 'Z' {
-			shown = keyword
+	spell := strings.ToLower
+	if word.Text[0] >= 'A' && word.Text[0] <= 'Z' {
+		spell = strings.ToUpper
+	}
+	for _, name := range builtin {
+		found = matching(found, word.Text, name, spell(name))
+	}
+	switch {
+	case len(found) > 0:
+	case len(quoted) == 1: // beside others, its quote would leave no common prefix
+		found = quoted
+	case o.qualifier == "": // the outline knows only the common places of keywords
+		for _, keyword := range keywords {
+			found = matching(found, word.Text, keyword, spell(keyword))
 		}
-		found = matching(found, name.Text, keyword, shown)
 	}
-	return found
+	return word.Text, found
+}
+
+// candidates returns the user's names and the words of SQL that fit at the cursor.
+func (s *Shell) candidates(ctx context.Context, o outline) (names, builtin []string) {
+	switch o.slot {
+	case slotVerb:
+		return nil, verbs
+	case slotSource:
+		return append(s.tableNames(ctx), o.common...), slices.Sorted(maps.Keys(builtinSources))
+	case slotTable:
+		return s.tableNames(ctx), nil
+	case slotIndex, slotTrigger, slotPragma:
+		add := func(row []any) { names = append(names, plainText(row[0], "")) }
+		_ = s.query(ctx, "session", add, listings[o.slot]) // a key has no place for an error
+		return names, nil
+	}
+	if o.slot == slotKeyword && o.qualifier == "" {
+		return nil, keywords
+	}
+	s.refresh(ctx, true)
+	names = s.schema.columnsAt(o)
+	if o.slot == slotColumn || o.qualifier != "" {
+		return names, nil
+	}
+	for _, use := range s.schema.sourcesOf(o) {
+		names = append(names, cmp.Or(use.alias, use.table))
+	}
+	for _, function := range s.schema.functions {
+		if !slices.Contains(expressionWords, strings.ToUpper(function)) {
+			builtin = append(builtin, function+"(")
+		}
+	}
+	return names, append(builtin, expressionWords...)
+}
+
+func (s *Shell) tableNames(ctx context.Context) []string {
+	s.refresh(ctx, false)
+	return s.schema.tables()
+}
+
+// sourcesOf returns the tables of a statement, or all tables as long as it names none.
+func (c *schema) sourcesOf(o outline) (sources []tableUse) {
+	if len(o.sources) > 0 {
+		return o.sources
+	}
+	for _, table := range c.tables() {
+		sources = append(sources, tableUse{table: table})
+	}
+	return sources
+}
+
+// columnsAt returns the columns that fit at the cursor. A qualifier that names no table may stand for a subquery, or
+// be an alias that is not typed yet, so it selects the columns of all sources.
+func (c *schema) columnsAt(o outline) (columns []string) {
+	table := o.qualifier
+	for _, use := range o.sources {
+		if use.alias != "" && sameName(use.alias, o.qualifier) {
+			table = use.table
+		}
+	}
+	if own := c.columnsOf(table); len(own) > 0 {
+		return own
+	}
+	for _, use := range c.sourcesOf(o) {
+		columns = append(columns, c.columnsOf(use.table)...)
+	}
+	return append(columns, o.results...)
+}
+
+func (c *schema) columnsOf(table string) []string {
+	if columns, found := c.columns[table]; found {
+		return columns
+	}
+	for name, columns := range c.columns {
+		if sameName(name, table) {
+			return columns
+		}
+	}
+	table = sqltext.FoldName(table)
+	return strings.Fields(cmp.Or(builtinSources[table], builtinSources[table+"("]))
 }
 
 // sameName reports whether SQLite takes two names for the same.
@@ -116,99 +232,4 @@ func matching(found []string, prefix, name, shown string) []string {
 		return found
 	}
 	return append(found, shown)
-}
-
-func (s *Shell) completeCommand(before, tail string) (string, []string, string) {
-	from := strings.LastIndexByte(before, ' ') + 1
-	head, word := before[:from], before[from:]
-	var found, known []string
-	switch command, _, _ := strings.Cut(strings.TrimSpace(head), " "); command {
-	case "":
-		for _, c := range s.commands {
-			known = append(known, c.Name)
-		}
-	case ".mode":
-		known = Modes
-	case ".level":
-		known = Levels
-	case ".headers", ".timer", ".changes", ".records", ".eqp", ".pager", ".bail", ".echo":
-		known = []string{"on", "off"}
-	case ".tables", ".schema", ".indexes":
-		s.refresh(context.Background(), false)
-		known = s.schema.tables()
-	case ".user":
-		known = userActions
-	case ".use":
-		known = s.completeDatabases()
-	case ".database":
-		if words := strings.Fields(head); len(words) == 1 {
-			known = databaseActions
-		} else if len(words) == 2 && (words[1] == "drop" || words[1] == "limit") {
-			known = s.completeDatabases()
-		}
-	case ".read", ".output", ".once", ".cd", ".backup", ".restore":
-		known = files(word)
-	case ".import":
-		s.refresh(context.Background(), false)
-		known = slices.Concat(importFlags, s.schema.tables(), files(word))
-	case ".help":
-		for _, c := range s.commands {
-			known = append(known, c.Name, c.Name[1:])
-		}
-	}
-	for _, name := range known {
-		found = matching(found, word, name, name)
-	}
-	return head, keepWord(word, found), tail
-}
-
-// files returns the files whose names begin with prefix.
-func files(prefix string) []string {
-	names, err := filepath.Glob(prefix + "*")
-	if err != nil {
-		return nil // an invalid pattern matches no file
-	}
-	return names
-}
-
-// Nearest returns the candidate with the smallest edit distance from word, ignoring case, or "" if the distance is
-// large compared with the length of word. Of equally similar candidates it returns the first, or the first that is as long as
-// word.
-func Nearest(word string, candidates []string) string {
-	word = strings.ToLower(word)
-	best, least := "", max(1, (len(word)+1)/3)+1
-	for _, candidate := range candidates {
-		d := distance(word, strings.ToLower(candidate), least+1)
-		if d < least || d == least && best != "" && len(best) != len(word) && len(candidate) == len(word) {
-			best, least = candidate, d
-		}
-	}
-	return best
-}
-
-// distance returns the number of inserted, deleted, changed and swapped neighbouring bytes between a and b (optimal
-// string alignment), or limit if it is not smaller than limit.
-func distance(a, b string, limit int) int {
-	if len(a)-len(b) >= limit || len(b)-len(a) >= limit {
-		return limit
-	}
-	before, above, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := 1; i <= len(a); i++ {
-		before, above, row = above, row, before
-		row[0] = i
-		for j := 1; j <= len(b); j++ {
-			cost := 1
-			if a[i-1] == b[j-1] {
-				cost = 0
-			}
-			row[j] = min(above[j]+1, row[j-1]+1, above[j-1]+cost)
-			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
-				row[j] = min(row[j], before[j-2]+1)
-			}
-		}
-	}
-	return min(row[len(b)], limit)
 }

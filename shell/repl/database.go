@@ -73,10 +73,8 @@ func dotUse(ctx context.Context, s *Shell, args []string) error {
 	if err != nil {
 		return fmt.Errorf("the shell stays in database %s: %w", s.database(), err)
 	}
-	old := s.Client
-	s.Client, s.Selected = client, true
-	s.schema, s.total, s.unknown = schema{stale: true}, 0, false
-	return old.Close()
+	s.Selected = true
+	return s.replaceClient(client)
 }
 
 // administer calls f with a session for commands about databases. That of the shell may belong to one that is dropped, before or

@@ -33,7 +33,8 @@
 // EndInput rolls back a transaction that the input has left open. For a script that is an error.
 //
 // Pasted text is not changed, whatever tabs and control characters it contains, and runs when the user presses Enter.
-// Bytes that the line editor cannot display are shown as literals, and a long text as a label.
+// Whatever one Enter submits ends at its first error, which also discards the input that is waiting. The history
+// recalls SQL as one line with the same tokens. Bytes that the line editor cannot display are shown as literals.
 //
 // .backup and .dump write to a temporary file in the same directory and rename it when it is complete.
 //
@@ -42,8 +43,9 @@
 //
 // # Limits
 //
-// The shell parses SQL only to find the ends of statements and to recognize a dump. Completion and hints use a copy
-// of the schema that may be outdated; nothing else depends on it. The shell never repeats a statement: the Client
+// The shell parses SQL only to find the ends of statements, to recognize a dump and to complete words. Completion and
+// hints use a copy of the schema that may be outdated; nothing else depends on it.
+// The shell never repeats a statement: the Client
 // repeats requests if that is safe.
 //
 // The package is internal to rsqld.

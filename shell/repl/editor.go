@@ -18,12 +18,16 @@ const (
 
 // Terminal is the Editor for a terminal, which must be standard input and output.
 type Terminal struct {
-	liner   *liner.State
-	history *History
-	folds   *folds
-	plain   bool   // the terminal cannot edit a line
-	prompt  func() // makes the keyboard read the next line
-	restore func() // result of SaveTerminal
+	liner    *liner.State
+	history  *History
+	folds    folds
+	keyboard *keyboard
+	plain    bool   // the terminal cannot edit a line
+	restore  func() // result of SaveTerminal
+
+	held   string // pasted text before the line of the editor
+	indent string // begins the line of the editor, and stands for the tabs at the end of held
+	pasted *block // has ended the prompt; nil if the user has
 }
 
 // SaveTerminal returns a function that restores the current mode of the terminal, for a program that ends without
@@ -40,19 +44,20 @@ func SaveTerminal() (restore func()) {
 
 // NewTerminal returns an Editor that controls the terminal until Close. It calls complete when the user presses Tab.
 func NewTerminal(history *History, complete func(line string, pos int) (head string, completions []string, tail string)) (*Terminal, error) {
-	t := &Terminal{history: history, folds: newFolds(), plain: !liner.TerminalSupported(), restore: SaveTerminal()}
+	t := &Terminal{history: history, folds: folds{}, plain: !liner.TerminalSupported(), restore: SaveTerminal()}
+	t.keyboard = &keyboard{terminal: os.Stdin}
 	if t.plain {
 		t.liner = liner.NewLiner()
 		return t, nil
 	}
-	keyboard, prompt, err := openKeyboard(t.folds, t.restore)
+	input, err := t.keyboard.open(t.restore)
 	if err != nil {
 		return nil, err
 	}
 	// liner reads from the file that os.Stdin refers to at this moment, and has no parameter for it.
 	terminal := os.Stdin
-	os.Stdin = keyboard
-	t.liner, t.prompt = liner.NewLiner(), prompt
+	os.Stdin = input
+	t.liner = liner.NewLiner()
 	os.Stdin = terminal
 	if err := keepOutput(); err != nil {
 		return nil, errors.Join(fmt.Errorf("setting the mode of the terminal: %w", err), t.liner.Close())
@@ -61,28 +66,46 @@ func NewTerminal(history *History, complete func(line string, pos int) (head str
 	t.liner.SetMultiLineMode(true)
 	t.liner.SetTabCompletionStyle(liner.TabPrints)
 	t.liner.SetWordCompleter(func(line string, pos int) (string, []string, string) {
-		return completeLiteral(complete, line, pos)
+		runes := []rune(line)
+		return t.tab(complete, string(runes[:pos]), string(runes[pos:]))
 	})
 	for _, entry := range history.Entries() {
-		t.liner.AppendHistory(t.folds.show([]byte(entry), true))
+		t.liner.AppendHistory(t.folds.show(recalled(entry)))
 	}
 	return t, nil
 }
 
-// completeLiteral calls complete with the text after the last literal of a line. A pasted tab is completed to itself.
-func completeLiteral(complete liner.WordCompleter, line string, pos int) (head string, completions []string, tail string) {
-	runes := []rune(line)
-	before, tail := string(runes[:pos]), string(runes[pos:])
+// tab handles a tab at the cursor between two parts of the editor's line: the key, a pasted one, or that of blockKeys.
+func (t *Terminal) tab(complete liner.WordCompleter, before, after string) (string, []string, string) {
+	if before, isBlock := strings.CutSuffix(before, blockMark); isBlock {
+		t.insertBlock(before, after)
+		return "", t.pasted.layout().shown[:1], ""
+	}
 	if isPasted() {
-		return before, []string{literal([]byte("\t"))}, tail
+		return before, []string{literal([]byte("\t"))}, after
 	}
-	from := 0
-	if i := strings.LastIndexFunc(before, isLiteral); i >= 0 {
-		_, size := utf8.DecodeRuneInString(before[i:])
-		from = i + size
+	text := strings.ToValidUTF8(t.held+unliteral(before), "?")
+	head, completions, _ := complete(text+unliteral(after), utf8.RuneCountInString(text))
+	head, isEditable := strings.CutSuffix(before, literal([]byte(strings.TrimPrefix(text, head))))
+	if !isEditable {
+		return before, nil, after
 	}
-	head, completions, tail = complete(before[from:]+tail, utf8.RuneCountInString(before[from:]))
-	return before[:from] + head, completions, tail
+	for i, completion := range completions {
+		completions[i] = literal([]byte(completion))
+	}
+	return head, completions, after
+}
+
+// textOf returns the text that the editor's line, or its beginning, adds to the held one.
+func (t *Terminal) textOf(line string) (string, error) {
+	return t.folds.text(strings.TrimPrefix(line, t.indent))
+}
+
+// insertBlock takes the block of the keyboard, which belongs between two parts of the editor's line.
+func (t *Terminal) insertBlock(before, after string) {
+	text, err := t.textOf(before)
+	t.pasted = newBlock(text, t.keyboard.takeBlock(), after)
+	t.pasted.err = errors.Join(t.pasted.err, err)
 }
 
 // Prompt reads a line. Pasted text may contain several lines, separated by line feeds.
@@ -92,29 +115,56 @@ func (t *Terminal) Prompt(prompt string) (string, error) {
 	}
 	fmt.Print(pasteModeOn)
 	defer fmt.Print(pasteModeOff)
-	for line := ""; ; {
-		t.prompt()
-		var err error
-		line, err = t.liner.PromptWithSuggestion(prompt, line, -1)
-		if errors.Is(err, liner.ErrPromptAborted) {
-			return "", ErrAborted
-		}
-		if err != nil {
+	t.held, t.indent = "", ""
+	for before, after := "", ""; ; {
+		line, err := t.edit(prompt, before, after)
+		switch {
+		case err != nil:
 			return "", err
+		case t.pasted == nil:
+			text, err := t.textOf(line)
+			if err == nil {
+				return t.held + text, nil
+			}
+			fmt.Printf("error: %v\n", err)
+			before, after = line, ""
+		case t.pasted.err != nil:
+			fmt.Printf("error: %v\n", t.pasted.err)
+			return "", ErrAborted // the statement must not run without this part
+		default:
+			l := t.pasted.layout()
+			for _, line := range l.shown[1:] { // the editor has shown the first one
+				fmt.Println(promptMore + line)
+			}
+			t.held += strings.TrimSuffix(t.pasted.text, l.editable)
+			t.indent = l.indent
+			prompt, before, after = promptMore, l.indent+literal([]byte(l.editable)), t.pasted.tail
 		}
-		text, err := t.folds.text(line)
-		if err == nil {
-			return text, nil
-		}
-		fmt.Printf("error: %v\n", err)
 	}
+}
+
+// edit runs the line editor with the cursor between two texts, until Enter or a block ends the line.
+func (t *Terminal) edit(prompt, before, after string) (string, error) {
+	t.pasted = nil
+	line, err := t.keyboard.serve(func() (string, error) {
+		return t.liner.PromptWithSuggestion(prompt, before+after, utf8.RuneCountInString(before))
+	})
+	if errors.Is(err, liner.ErrPromptAborted) {
+		return "", ErrAborted
+	}
+	// In a very narrow terminal, the editor neither interprets keys nor accepts a text to edit.
+	if typed, isBlock := strings.CutSuffix(line+"\n", blockKeys); isBlock {
+		t.insertBlock(typed, "")
+		t.pasted.isReadOnly = true
+	}
+	return line, err
 }
 
 // Remember adds an entry to the history and its file.
 func (t *Terminal) Remember(entry string) error {
 	entry = strings.TrimSpace(entry)
 	if entry != "" && len(entry) <= historyBytes && !t.plain {
-		t.liner.AppendHistory(t.folds.show([]byte(entry), true))
+		t.liner.AppendHistory(t.folds.show(recalled(entry)))
 	}
 	return t.history.Add(entry)
 }

@@ -70,10 +70,13 @@ func TestTerminal(t *testing.T) {
 		{"a tab without marks", "select 'a\tb';\r", `["select 'a\tb';"]`},
 		{"the Tab key", "select\t", "select-completed"},
 		{"Enter behind it", ";\r", `["select-completed;"]`},
-		{"two statements wait for Enter", paste("select\t1;\rselect '  \r\n\r ';\r"), "select␉1;␊select '  ␍␊␊ ';␊"},
+		{"two statements wait for Enter", paste("select\t1;\rselect '  \r\n\r ';\r"), "  ...>  ';\r\n"},
 		{"and run with it", "\r", "[\"select\\t1;\"]\r\n[\"select '  \\r\\n\\n ';\"]"},
-		{"the history has them whole", "\x1b[A", "select␉1;␊select '  ␍␊␊ ';"},
-		{"and brings them back", "\r", "[\"select\\t1;\"]\r\n[\"select '  \\r\\n\\n ';\"]"},
+		{"the history has them whole", "\x1b[A", "select 1; select '  ␍␊␊ ';"},
+		{"and brings them back", "\r", "[\"select 1;\"]\r\n[\"select '  \\r\\n\\n ';\"]"},
+		{"lines within a line", "select ();\x02\x02" + paste("1,\r\t2") + "3\r", `["select (1,\n\t23);"]`},
+		{"lines during a search", "\x12" + paste("select\r5") + paste(",\r6;") + "\r", `["select\n5,\n6;"]`},
+		{"CR LF without marks", "select 'a\r\nb';\r", `["select 'a\nb';"]`},
 		{"typed text", "select", "select"}, // from its echo on, the terminal sends no signal for Ctrl-C until the next prompt
 		{"control characters", paste(" '\x03\x04\x1b[A␉';") + "\r", `["select '\x03\x04\x1b[A␉';"]`},
 		{"typed text again", "select 1", "select 1"},
@@ -88,6 +91,14 @@ func TestTerminal(t *testing.T) {
 			p.Await(step.name, pasteModeOn+"rsqld> ")
 		}
 	}
+}
+
+func TestInterruptDiscardsWaitingInput(t *testing.T) {
+	p := startTerminal(t, "shell")
+	p.Send("flood; drop table a;\rdrop table b;\r")
+	p.Await("output", "flood\r\nflood\r\n")
+	p.Send("\x03")
+	p.Await("Ctrl-C", "-- skipped 2 statements, beginning with: drop table a;")
 }
 
 // TestPasteMode proves that bracketed paste mode is enabled only at a prompt: not while a statement runs, while the

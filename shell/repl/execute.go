@@ -14,6 +14,12 @@ import (
 func (s *Shell) run(ctx context.Context, name string, statement Statement) error {
 	began := s.Now()
 	s.printSource(statement.Text)
+	var wantsRecords bool
+	statement.Text, wantsRecords = cutTerminator(statement.Text)
+	if wantsRecords {
+		defer func(usual layout) { s.layout = usual }(s.layout)
+		s.layout = s.asRecords()
+	}
 	if s.reading == nil {
 		s.last = statement.Text
 	}

@@ -69,7 +69,7 @@ var habits = []habit{
 	{typed: `\conninfo`, means: ".show"},
 	{typed: `\set`, advice: "use .parameter set NAME VALUE"},
 	{typed: `\gset`, advice: "use .parameter set NAME VALUE"},
-	{typed: `\g`, advice: "a semicolon runs the statement"},
+	{typed: `\g`, advice: `\g and \G stand at the end of a statement, in place of its semicolon`},
 	{typed: `\pset`, advice: "use .mode, .headers, .nullvalue, .records or .pager"},
 	{typed: `\copy`, advice: "use .import FILE TABLE to load a file, and .once FILE to write the next result to a file"},
 	{typed: ".excel", advice: "use .mode csv and .once FILE.csv"},

@@ -15,10 +15,13 @@ import (
 // promptMore is the prompt for further lines of a statement.
 const promptMore = "  ...> "
 
-// prompt returns the prompt for the first line of a statement. It shows a named database, whether a transaction is open or has
-// failed, and whether the outcome of the last statement is unknown.
+// prompt returns the prompt for the first line of a statement. It shows a named database, the node of .connect,
+// whether a transaction is open or has failed, and whether the outcome of the last statement is unknown.
 func (s *Shell) prompt() string {
 	prompt := "rsqld" + s.namedDatabase(":")
+	if s.isPinned {
+		prompt += "@" + s.nodeName
+	}
 	switch state := s.Client.Transaction(); {
 	case state == driver.TxOpen:
 		prompt += "*"
@@ -42,19 +45,18 @@ type Editor interface {
 	Remember(entry string) error
 }
 
-// otherEnd matches lines of a statement that a user expected to end it: commands, and the ends of statements in psql, mysql and
-// other shells.
-var otherEnd = regexp.MustCompile(`(?i)^\s*([.\\][a-z]|(exit|quit|help|go)\s*$)|\\gx?\s*$`)
+// otherEnd matches lines of a statement that a user expected to end it: commands of this and other shells.
+var otherEnd = regexp.MustCompile(`(?i)^\s*([.\\][a-z]|(exit|quit|help|go)\s*$)`)
 
 // Interact reads statements and commands from an Editor until .quit or the end of the input. Ctrl-C discards the typed
 // text and never leaves the shell. Interact returns nil or an *Exit.
 func (s *Shell) Interact(ctx context.Context, editor Editor) error {
-	s.keep, s.typed = true, true
+	s.typed = true
 	if s.Confirm == nil {
 		s.Confirm = func(_ context.Context, question string) (bool, error) { return ask(editor, question) }
 	}
 	s.greet()
-	splitter, typed, aborts := NewSplitter(), []string(nil), 0
+	splitter, aborts := newInputSplitter(), 0
 	for {
 		prompt := s.prompt()
 		if splitter.Pending() {
@@ -67,7 +69,7 @@ func (s *Shell) Interact(ctx context.Context, editor Editor) error {
 				fmt.Fprintln(s.Stderr, "(.quit or Ctrl-D leaves the shell)")
 			}
 			splitter.Reset()
-			typed = nil
+			s.entered = ""
 			continue
 		case errors.Is(err, io.EOF):
 			fmt.Fprintln(s.Stdout)
@@ -77,18 +79,18 @@ func (s *Shell) Interact(ctx context.Context, editor Editor) error {
 			return &Exit{ExitFailed}
 		}
 		aborts = 0
-		typed = append(typed, line)
-		if err := s.enter(ctx, splitter, line); err != nil {
+		s.entered += line + "\n"
+		if err := s.enter(ctx, editor, splitter, line); err != nil {
 			return err
 		}
 		if splitter.Pending() && otherEnd.MatchString(line) {
 			fmt.Fprintln(s.Stderr, "(the statement continues: end it with a semicolon, or discard it with Ctrl-C)")
 		}
 		if !splitter.Pending() {
-			if err := editor.Remember(strings.Join(typed, "\n")); err != nil {
+			if err := editor.Remember(strings.TrimSuffix(s.entered, "\n")); err != nil {
 				fmt.Fprintf(s.Stderr, "-- %v\n", err)
 			}
-			typed = nil
+			s.entered, s.schema.stale = "", true // other clients change the schema too
 		}
 	}
 }
@@ -114,24 +116,6 @@ func Agrees(answer string) bool {
 func (s *Shell) greet() {
 	fmt.Fprintf(s.Stdout, "%s, connected to %s at %s\nType .help for the commands; a statement ends with a semicolon.\n",
 		cmp.Or(s.Client.Product(), "rsqld"), nodeOf(s.Client), s.Client.Address())
-}
-
-// enter runs the statements and commands that the lines of a text complete, until one is interrupted. It returns nil or
-// an *Exit.
-func (s *Shell) enter(ctx context.Context, splitter *Splitter, text string) error {
-	s.forgetInterrupts()
-	for line := range strings.Lines(text + "\n") {
-		err := s.feed(ctx, "", splitter, line)
-		if exit, is := errors.AsType[*Exit](err); is {
-			return exit
-		}
-		if errors.Is(err, errInterrupted) {
-			fmt.Fprintln(s.Stderr, "interrupted")
-			splitter.Reset()
-			return nil
-		}
-	}
-	return nil
 }
 
 // forgetInterrupts drops interrupts that arrived while no statement was running.

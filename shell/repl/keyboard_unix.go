@@ -3,68 +3,119 @@
 package repl
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
+	"strings"
+	"sync"
 	"time"
 
+	"github.com/peterh/liner"
 	"golang.org/x/sys/unix"
 )
 
 // keyPause is how long the keyboard waits for input that a terminal sends immediately after other input.
 const keyPause = 25 * time.Millisecond
 
+const ctrlD = 0x04
+
 // keyboard reads standard input for the line editor, one line for each prompt, so that the shell reads nothing from the
 // terminal while a statement runs.
 type keyboard struct {
-	keys
 	terminal *os.File
 	editor   *os.File // a pipe
 	prompts  chan struct{}
 	restore  func() // result of SaveTerminal
+	// isReading is set until a prompt has received its line end. Ctrl-D ends a prompt without one.
+	isReading bool
+
+	mu sync.Mutex // held while a line is read
+	keys
 }
 
-// openKeyboard returns the file that the line editor reads, and a function that must be called before each prompt.
-func openKeyboard(folds *folds, restore func()) (editor *os.File, prompt func(), err error) {
-	editor, w, err := os.Pipe()
+// open returns the file that the line editor reads.
+func (k *keyboard) open(restore func()) (editor *os.File, err error) {
+	editor, k.editor, err = os.Pipe()
 	if err != nil {
-		return nil, nil, fmt.Errorf("making a pipe for the keyboard: %w", err)
+		return nil, fmt.Errorf("making a pipe for the keyboard: %w", err)
 	}
-	k := &keyboard{keys: keys{folds: folds}, terminal: os.Stdin, editor: w, prompts: make(chan struct{}, 1), restore: restore}
-	go k.run()
-	return editor, func() {
-		select {
-		case k.prompts <- struct{}{}:
-		default: // Ctrl-D ended the previous prompt, and run is still reading its line
+	k.prompts, k.restore = make(chan struct{}, 1), restore
+	go func() {
+		defer k.editor.Close()
+		chunk := make([]byte, 64<<10)
+		for range k.prompts {
+			if k.forwardLine(chunk) != nil {
+				return // the editor reports the end of the input
+			}
 		}
-	}, nil
+	}()
+	return editor, nil
 }
 
-// run forwards input to the line editor until standard input ends.
-func (k *keyboard) run() {
-	defer k.editor.Close()
-	chunk := make([]byte, 64<<10)
-	for range k.prompts {
-		for paused, need := false, needInput; need != needNothing; {
-			var out []byte
-			out, need = k.convert(paused)
-			if _, err := k.editor.Write(out); err != nil {
-				return
-			}
-			paused = need == needPause && !k.inputWithin(keyPause)
-			if need == needSuspend {
-				suspend(k.restore)
-			}
-			if paused || need == needSuspend || need == needNothing {
-				continue
-			}
+// serve forwards the input for one prompt of the line editor.
+func (k *keyboard) serve(prompt func() (string, error)) (string, error) {
+	if !k.isReading {
+		k.prompts <- struct{}{}
+	}
+	line, err := prompt()
+	k.isReading = err != nil && !errors.Is(err, liner.ErrPromptAborted)
+	return line, err
+}
+
+func (k *keyboard) forwardLine(chunk []byte) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for paused := false; ; {
+		out, need := k.convert(paused)
+		if _, err := k.editor.Write(out); err != nil || need == needNothing {
+			return err
+		}
+		paused = need == needPause && !k.inputWithin(keyPause)
+		if need == needSuspend {
+			suspend(k.restore)
+		} else if !paused {
 			n, err := k.terminal.Read(chunk)
 			if err != nil {
-				return
+				return err
 			}
 			k.in = append(k.in, chunk[:n]...)
 		}
 	}
+}
+
+// takeBlock returns the paste for which the line editor has received blockKeys.
+func (k *keyboard) takeBlock() (text []byte) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	text, k.block = k.block, nil
+	return text
+}
+
+// discard removes the input that is waiting or still arriving, except for a final Ctrl-D. It returns the text, and
+// whether that is all of it.
+func (k *keyboard) discard() (text string, isComplete bool) {
+	if k.isReading {
+		return "", true
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	waiting, chunk := k.in, make([]byte, 64<<10)
+	for k.inputWithin(keyPause) || len(bytes.TrimSpace(waiting)) > 0 && k.inputWithin(pastePause) {
+		n, err := k.terminal.Read(chunk)
+		if err != nil {
+			break // the next prompt meets it again
+		}
+		if len(waiting) <= maxPaste {
+			waiting = append(waiting, chunk[:n]...)
+		}
+	}
+	k.in = nil
+	if rest, leaves := bytes.CutSuffix(waiting, []byte{ctrlD}); leaves {
+		waiting, k.in = rest, []byte{ctrlD}
+	}
+	unmarked := strings.NewReplacer(string(pasteBegin), "", string(pasteEnd), "")
+	return unmarked.Replace(string(lineEnds(waiting))), len(waiting) <= maxPaste
 }
 
 // inputWithin reports whether the terminal has input before pause has passed.

@@ -2,17 +2,32 @@ package repl
 
 import (
 	"os"
+	"time"
 
 	"golang.org/x/sys/windows"
 )
 
-// openKeyboard returns standard input. On Windows, the line editor reads the key events of the console one by one,
-// including those of pasted text.
-func openKeyboard(*folds, func()) (editor *os.File, prompt func(), err error) {
-	return os.Stdin, func() {}, nil
+// keyboard is standard input. On Windows, the line editor reads the key events of the console one by one, including
+// those of pasted text, so there are no blocks.
+type keyboard struct{ terminal *os.File }
+
+func (k *keyboard) open(func()) (editor *os.File, err error) { return k.terminal, nil }
+
+func (k *keyboard) serve(prompt func() (string, error)) (string, error) { return prompt() }
+
+func (k *keyboard) takeBlock() []byte { return nil }
+
+// discard removes the waiting input, whose text stays unknown. isComplete is true if there was none.
+func (k *keyboard) discard() (text string, isComplete bool) {
+	isComplete = true
+	for isPasted() && windows.FlushConsoleInputBuffer(windows.Handle(k.terminal.Fd())) == nil {
+		isComplete = false
+		time.Sleep(pastePause)
+	}
+	return "", isComplete
 }
 
-// isPasted reports whether more input arrived together with the tab that the line editor has read. A pressed Tab key is
+// isPasted reports whether more input arrived together with the key that the line editor has read. A pressed key is
 // followed only by its release event.
 func isPasted() bool {
 	var events uint32

@@ -2,6 +2,7 @@ package repl
 
 import (
 	"bytes"
+	"time"
 	"unicode/utf8"
 )
 
@@ -15,16 +16,20 @@ var (
 // maxPaste is the maximum size of pasted text in bytes. The shell keeps it in memory.
 const maxPaste = 64 << 20
 
+// pastePause is the silence that ends a paste without marks, whose parts a network may delay.
+const pastePause = 300 * time.Millisecond
+
 // keys converts the output of a terminal to the input of the line editor: keys are not changed, text is converted to
 // literals. Pasted text is always text, so its tabs do not complete words and its line ends do not submit the line.
 //
 // Some terminals do not mark pasted text, and none marks text that was pasted before the prompt. In such input, a tab
 // that is directly followed by more input is text.
 type keys struct {
-	folds   *folds
 	in      []byte // input that convert has not processed
 	pasting bool
 	paste   []byte
+	block   []byte // the paste for which convert has last returned blockKeys
+	afterCR bool   // the last key was a carriage return
 }
 
 // need tells what convert needs to continue.
@@ -47,6 +52,9 @@ func (k *keys) convert(paused bool) (out []byte, need need) {
 				return out, need
 			}
 			out = append(out, text...)
+			if text == blockKeys {
+				return out, needNothing
+			}
 			continue
 		}
 		size, text := k.key(paused)
@@ -55,7 +63,10 @@ func (k *keys) convert(paused bool) (out []byte, need need) {
 		}
 		key := k.in[:size]
 		k.in = k.in[size:]
+		endsCRLF := k.afterCR && key[0] == '\n'
+		k.afterCR = key[0] == '\r'
 		switch {
+		case endsCRLF:
 		case bytes.Equal(key, pasteBegin):
 			k.pasting = true
 		case bytes.Equal(key, pasteEnd): // an end mark without a beginning
@@ -105,7 +116,7 @@ func (k *keys) key(paused bool) (size int, text bool) {
 	return size, true
 }
 
-// takePaste moves pasted text from in to paste. At its end it returns the whole text for the line editor.
+// takePaste moves pasted text from in to paste. At its end it returns the input for the line editor.
 //
 // Some terminals do not remove end marks from the text that is pasted. If a second end mark follows the first one
 // without a new begin mark, the first one belongs to the text. Otherwise pasted text could press Enter.
@@ -158,10 +169,11 @@ func (k *keys) keepPaste(n int) {
 func (k *keys) endPaste() string {
 	text := k.paste
 	k.pasting, k.paste = false, nil
-	if len(text) > maxPaste {
-		return tooLong
+	if len(text) <= maxLine && !bytes.ContainsAny(text, "\r\n") {
+		return literal(text)
 	}
-	return k.folds.show(lineEnds(text), false)
+	k.block = lineEnds(text)
+	return blockKeys
 }
 
 // lineEnds replaces lone carriage returns by line feeds, because most terminals send a carriage return for each line

@@ -15,6 +15,7 @@ func TestKeys(t *testing.T) {
 		{"keys", "ab\x01\x7f\x1b[A\x1bb\r", "ab\x01\x7f\x1b[A\x1bb\r|"},
 		{"the Escape key", "\x1b/", "\x1b"},
 		{"type-ahead", "a\rb\n\x03c", "a\r|b\n|\x03|c"},
+		{"CR LF is one line end", "a\r\n\r\nb", "a\r|\r|b"},
 		{"characters with a meaning in the line", "␉", literal([]byte("␉"))},
 		{"the Tab key", "sel\t/", "sel\t"},
 		{"the Tab key twice", "sel\t/\t/", "sel\t\t"},
@@ -42,7 +43,7 @@ func TestKeys(t *testing.T) {
 
 // readKeys processes the output of a terminal in chunks of at most size bytes.
 func readKeys(sent string, size int) string {
-	k, out := keys{folds: newFolds()}, ""
+	k, out := keys{}, ""
 	for part := range strings.SplitSeq(sent, "/") {
 		for part != "" {
 			n := min(size, len(part))
@@ -58,6 +59,10 @@ func (k *keys) drain(paused bool) (read string) {
 	for {
 		out, need := k.convert(paused)
 		read += string(out)
+		if before, isBlock := strings.CutSuffix(read, blockKeys); isBlock {
+			read = before + literal(k.block)
+			continue
+		}
 		if need != needNothing {
 			return read
 		}
@@ -67,7 +72,7 @@ func (k *keys) drain(paused bool) (read string) {
 
 // TestPasteTooLong proves that pasted text above maxPaste needs no more memory and returns an error.
 func TestPasteTooLong(t *testing.T) {
-	k := keys{folds: newFolds(), in: bytes.Clone(pasteBegin), paste: make([]byte, maxPaste)}
+	k := keys{in: bytes.Clone(pasteBegin), paste: make([]byte, maxPaste)}
 	k.convert(false)
 	for range 3 {
 		k.in = append(k.in, make([]byte, 1<<20)...)
@@ -77,9 +82,9 @@ func TestPasteTooLong(t *testing.T) {
 		t.Errorf("the shell keeps %d bytes", len(k.paste))
 	}
 	k.in = append(k.in, pasteEnd...)
-	out, _ := k.convert(true)
-	if _, err := k.folds.text(string(out)); err == nil {
-		t.Errorf("%q gives no error", out)
+	k.convert(true)
+	if b := newBlock("", k.block, ""); b.err == nil {
+		t.Errorf("%d bytes give no error", len(b.text))
 	}
 }
 
@@ -87,7 +92,7 @@ func TestPasteTooLong(t *testing.T) {
 func FuzzKeys(f *testing.F) {
 	f.Add([]byte("a\tb\r"), []byte("\x1b[201~\x03"))
 	f.Fuzz(func(t *testing.T, typed, pasted []byte) {
-		k := keys{folds: newFolds(), in: typed}
+		k := keys{in: typed}
 		for k.drain(true); k.pasting; k.drain(true) {
 			k.in = append(k.in, pasteEnd...)
 		}
@@ -96,7 +101,7 @@ func FuzzKeys(f *testing.F) {
 		}
 		k.in = fmt.Appendf(nil, "%s%s%s", pasteBegin, pasted, pasteEnd)
 		line := k.drain(true)
-		text, err := k.folds.text(line)
+		text, err := folds{}.text(line)
 		if want := string(lineEnds(pasted)); !bytes.Contains(pasted, pasteBegin) && (err != nil || text != want) {
 			t.Fatalf("%q is pasted as %q, %v", want, text, err)
 		}

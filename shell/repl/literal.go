@@ -1,11 +1,9 @@
 package repl
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"unicode/utf8"
 )
 
@@ -72,52 +70,25 @@ func unliteral(line string) string {
 	return b.String()
 }
 
-// folds stores the ends of long texts, which the line editor shows as a label such as ⟦#1: 3450 more bytes⟧. The
-// keyboard and the Terminal share it.
-type folds struct {
-	mu     sync.Mutex
-	last   int               // number of the last label
-	pasted map[string]string // pasted text, by label
-	kept   map[string]string // text of the history, by label
+// folds stores the ends of long entries of the history, by a label that the line editor shows in their place, such as
+// ⟦#1: 3450 more bytes⟧.
+type folds map[string]string
+
+// show returns text in the form that the line editor can display.
+func (f folds) show(text string) string {
+	head, rest := cutLong(text)
+	if rest == "" {
+		return literal([]byte(head))
+	}
+	label := fmt.Sprintf("#%d: %d more bytes", len(f)+1, len(rest))
+	f[label] = rest
+	return literal([]byte(head)) + string(foldBegin) + label + string(foldEnd)
 }
 
-func newFolds() *folds { return &folds{pasted: map[string]string{}, kept: map[string]string{}} }
+var errFold = errors.New("the label in ⟦ ⟧ was changed, so its text is unknown: recall the statement again")
 
-// show returns text in the form that the line editor can display. It replaces the end of a long text by a label.
-func (f *folds) show(text []byte, keep bool) string {
-	if len(text) <= maxLine {
-		return literal(text)
-	}
-	end := maxLine / 10
-	if i := bytes.IndexByte(text[:end], '\n'); i >= 0 {
-		end = i
-	}
-	for !utf8.RuneStart(text[end]) && end > 0 {
-		end--
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.last++
-	rest := text[end:]
-	label := fmt.Sprintf("#%d: %d more bytes", f.last, len(rest))
-	if keep {
-		f.kept[label] = string(rest)
-	} else {
-		f.pasted[label] = string(rest)
-	}
-	return literal(text[:end]) + string(foldBegin) + label + string(foldEnd)
-}
-
-// tooLong is the label of pasted text that exceeds maxPaste. It has no text.
-var tooLong = fmt.Sprintf("%cmore than %d MiB%c", foldBegin, maxPaste>>20, foldEnd)
-
-// errFold is returned for a label without text: the label is tooLong, was edited, or belongs to an earlier line.
-var errFold = errors.New("⟦ ⟧ has no text: delete it and paste again, or run a long text from a file with .read")
-
-// text returns the text of a line with its labels replaced, and deletes the stored pasted texts.
-func (f *folds) text(line string) (string, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+// text returns the text of a line with its labels replaced.
+func (f folds) text(line string) (string, error) {
 	var b strings.Builder
 	for {
 		before, rest, folded := strings.Cut(line, string(foldBegin))
@@ -126,14 +97,10 @@ func (f *folds) text(line string) (string, error) {
 		}
 		b.WriteString(unliteral(before))
 		if !folded {
-			clear(f.pasted)
 			return b.String(), nil
 		}
 		label, after, _ := strings.Cut(rest, string(foldEnd))
-		hidden, known := f.pasted[label]
-		if !known {
-			hidden, known = f.kept[label]
-		}
+		hidden, known := f[label]
 		if !known {
 			return "", errFold
 		}

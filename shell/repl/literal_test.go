@@ -27,7 +27,7 @@ func checkLiteral(t *testing.T, text string) {
 	if strings.ContainsFunc(line, unicode.IsControl) {
 		t.Errorf("%q becomes %q, with control characters", text, line)
 	}
-	got, err := newFolds().text(line)
+	got, err := folds{}.text(line)
 	if err != nil || got != text {
 		t.Errorf("%q becomes %q and comes back as %q, %v", text, line, got, err)
 	}
@@ -37,9 +37,9 @@ func checkLiteral(t *testing.T, text string) {
 // an error.
 func TestFolds(t *testing.T) {
 	long := "insert into t values('\t" + strings.Repeat("ä\n", 3000) + "');"
-	folds := newFolds()
-	line := folds.show([]byte(long), false)
-	if len(line) > maxLine || !strings.HasPrefix(line, "insert into t") {
+	folds := folds{}
+	line := folds.show(long)
+	if len(line) > 2*maxLine || !strings.HasPrefix(line, "insert into t") {
 		t.Errorf("a text of %d bytes is shown as %q", len(long), line)
 	}
 	if _, err := folds.text(strings.Replace(line, "more", "mor", 1)); err == nil {
@@ -48,10 +48,7 @@ func TestFolds(t *testing.T) {
 	if got, err := folds.text("-- a\n" + line + line); err != nil || got != "-- a\n"+long+long {
 		t.Errorf("the text comes back with %d bytes and %v, want %d", len(got), err, 5+2*len(long))
 	}
-	if _, err := folds.text(line); err == nil {
-		t.Error("a label of an earlier line gives no error")
-	}
-	recalled := folds.show([]byte(long), true)
+	recalled := folds.show(long)
 	for range 2 {
 		if got, err := folds.text(recalled); err != nil || got != long {
 			t.Errorf("an entry of the history comes back with %d bytes and %v, want %d", len(got), err, len(long))

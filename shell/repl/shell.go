@@ -28,6 +28,10 @@ type Options struct {
 	// closes Client and replaces it by such a session, so the caller must close the Client that the Shell has at the end. If
 	// Open is nil, .use fails.
 	Open func(ctx context.Context, database string) (Client, error)
+	// Connect opens a session for .connect. It and the later ones of Open stay at the node with an address, or use any
+	// node if that is empty. Members returns the known nodes without a request. Both may be nil.
+	Connect func(ctx context.Context, database, address string) (Client, error)
+	Members func() []driver.Member
 	// Selected is set if the user has named the database of Client. Otherwise backups, dumps and restores name the other ones.
 	Selected bool
 	// Cluster, if not empty, names the cluster in questions, such as "the cluster at db1:4001".
@@ -95,6 +99,8 @@ type Shell struct {
 	reading  *reading // the current script; nil while the user types
 	node     uint64   // last node of the session
 	nodeName string   // its name
+	isPinned bool     // .connect has chosen the node
+	entered  string   // the typed lines since the last first prompt
 	schema   schema
 }
 
@@ -226,7 +232,7 @@ func (s *Shell) script(ctx context.Context, name string, script io.Reader) (err 
 		err = errors.Join(err, s.reading.close())
 		s.reading = outer
 	}()
-	splitter := NewSplitter()
+	splitter := newInputSplitter()
 	for {
 		line, end := next()
 		if errors.Is(end, errInterrupted) {

@@ -29,6 +29,8 @@ type Splitter struct {
 	start, begun int
 	line, lined  int // line number of text[lined], from 1
 	limit        int // maximum size of a statement in bytes
+
+	hasTerminators bool // \G ends a statement too
 }
 
 // NewSplitter returns a Splitter at line 1.
@@ -79,7 +81,20 @@ func (s *Splitter) Line() int {
 }
 
 // Reset discards an incomplete statement and the text after it.
-func (s *Splitter) Reset() { *s = Splitter{line: s.Line(), limit: s.limit} }
+func (s *Splitter) Reset() {
+	*s = Splitter{line: s.Line(), limit: s.limit, hasTerminators: s.hasTerminators}
+}
+
+// incomplete returns the beginning of the statement or the block comment that is pending.
+func (s *Splitter) incomplete() string {
+	switch {
+	case s.boundary.Begun():
+		return string(s.held) + s.text[s.start:s.pos]
+	case s.Pending():
+		return "/* "
+	}
+	return ""
+}
 
 // cut removes and returns the statement that ends at pos.
 func (s *Splitter) cut() Statement {
@@ -109,6 +124,9 @@ func (s *Splitter) scan() (ends bool) {
 	ends = s.boundary.Add(token)
 	if !begun && s.boundary.Begun() {
 		s.start, s.begun = s.pos, s.Line()
+	}
+	if s.hasTerminators && rest[0] == '\\' && terminator.MatchString(rest) {
+		token.Text, ends = terminator.FindString(rest), true
 	}
 	s.pos += len(token.Text)
 	s.closing = token.Closing()

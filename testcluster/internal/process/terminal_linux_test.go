@@ -33,6 +33,8 @@ const atPrompt = "\x1b[?2004h"
 // TestTerminal proves what a user sees after each dot command. In testdata/terminal, "type" enters lines and returns what the
 // terminal then shows, up to the next prompt. A line may end with <C-c>. The option vague replaces words that differ between runs, head and
 // tail limit the number of lines, and until is a text to wait for instead of the prompt.
+// <Up> and <Tab> are keys; the text between <Tab> and the next | is what completion must add. "paste" sends all lines
+// at once and then Enter, with the option unmarked as a terminal without bracketed paste does.
 func TestTerminal(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -53,6 +55,9 @@ func TestTerminal(t *testing.T) {
 		d.MaybeScanArgs(t, "until", &until)
 		begin := s.Line()
 		lines := strings.Split(d.Input, "\n")
+		if d.Cmd == "paste" {
+			lines = []string{pasted(d)}
+		}
 		for i, line := range lines {
 			typed = append(typed, line)
 			enter(s, line)
@@ -79,8 +84,25 @@ func TestTerminal(t *testing.T) {
 	}
 }
 
+// pasted returns what a terminal sends for a paste.
+func pasted(d *datadriven.TestData) string {
+	text := strings.ReplaceAll(d.Input, "\n", "\r")
+	if d.HasArg("unmarked") {
+		return text
+	}
+	return "\x1b[200~" + text + "\x1b[201~"
+}
+
 // enter types a line and ends it with Enter or Ctrl-C.
 func enter(s screen, line string) {
+	line = strings.ReplaceAll(line, "<Up>", "\x1b[A")
+	if typed, rest, completes := strings.Cut(line, "<Tab>"); completes {
+		added, rest, _ := strings.Cut(rest, "|")
+		s.Send(typed + "\t")
+		s.Await(line, typed+added)
+		enter(s, rest)
+		return
+	}
 	text, interrupted := strings.CutSuffix(line, "<C-c>")
 	if !interrupted {
 		s.Send(text + "\r")
