@@ -63,6 +63,9 @@ func (k *keys) drain(paused bool) (read string) {
 			read = before + literal(k.block)
 			continue
 		}
+		if need == needSuspend {
+			continue
+		}
 		if need != needNothing {
 			return read
 		}
@@ -91,6 +94,7 @@ func TestPasteTooLong(t *testing.T) {
 // FuzzKeys proves that no input blocks the line editor, and that pasted text is never interpreted as keys.
 func FuzzKeys(f *testing.F) {
 	f.Add([]byte("a\tb\r"), []byte("\x1b[201~\x03"))
+	f.Add([]byte("\x1a0"), []byte("a\r\nb\r"))
 	f.Fuzz(func(t *testing.T, typed, pasted []byte) {
 		k := keys{in: typed}
 		for k.drain(true); k.pasting; k.drain(true) {
