@@ -49,6 +49,9 @@ func TestChoosingANode(t *testing.T) {
 	inherited.variables["RSQLD_ADDR"] = "rsqld://" + c.Address(1) + "/shop"
 	inherited.expect(t, exitFailed, "", "only RSQLD_ADDR selects")
 
+	if testing.Short() {
+		t.Skip("too long for -short: the remaining read waits for waitTimeout")
+	}
 	// A node that is cut off does not hide the shell's own write, unless the user accepts old data.
 	if err := c.Partition([]int{1, 2, 3}, []int{4}); err != nil {
 		t.Fatal(err)
