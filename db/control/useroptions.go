@@ -150,7 +150,8 @@ func ParseUserOptions(action string, args []string) (name string, o UserOptions,
 		if err := o.set(key, value); err != nil {
 			return "", o, err
 		}
-		selects := key == "id" || key == "database" && action != "add" || key == "label" && action == "revoke"
+		selects := key == "id" || key == "database" && action != "add" || key == "label" && action == "revoke" ||
+			action == "remove" && (key == "label" && value != "" || arg == "disabled=true") // they ask for less
 		switch earlier, repeated := given[key]; {
 		case key == "database" && action == "set":
 			return "", o, fmt.Errorf("the database of a user cannot be changed: remove %s, and add the user again", name)

@@ -17,6 +17,8 @@ func TestUserOptionsAreRefused(t *testing.T) {
 		"revoke ann label=":          "selects no token",
 		"revoke ann id":              "selects no token",
 		"tokens ann database=shop":   "does not apply",
+		"remove ann label=old":       "does not apply",
+		"remove ann disabled=true":   "does not apply",
 		"remove ann id=12ab":         "does not apply",
 		"list database=shop":         "takes no database",
 		"tokens":                     "requires the name",

@@ -47,7 +47,7 @@ func (a *API) changeDatabase(
 		if err := checkName(name); err != nil {
 			return err
 		}
-		options, err := readOptions(r.Body)
+		options, _, err := readOptions(r.Body)
 		if err != nil {
 			return err
 		}
@@ -77,17 +77,18 @@ func (a *API) changeDatabase(
 // namespaceOptions contains the JSON of each option that is not null.
 type namespaceOptions map[string]json.RawMessage
 
-// readOptions reads a body with options, which may be empty.
-func readOptions(body io.Reader) (options namespaceOptions, err error) {
+// readOptions reads a body with options, which may be empty. An option that is null counts as absent.
+func readOptions(body io.Reader) (options namespaceOptions, nullDatabase bool, err error) {
 	text, err := io.ReadAll(body)
 	if err != nil {
-		return nil, badRequest("reading the body: %v", err)
+		return nil, false, badRequest("reading the body: %v", err)
 	}
 	if len(text) > 0 && json.Unmarshal(text, &options) != nil {
-		return nil, badRequest("the body is not a JSON object: send {} if there are no options")
+		return nil, false, badRequest("the body is not a JSON object: send {} if there are no options")
 	}
+	nullDatabase = string(options["database"]) == "null"
 	maps.DeleteFunc(options, func(_ string, value json.RawMessage) bool { return string(value) == "null" })
-	return options, nil
+	return options, nullDatabase, nil
 }
 
 // createArguments converts the options of a new namespace. Some clients send all options, with their defaults.

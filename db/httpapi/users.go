@@ -59,7 +59,10 @@ func (a *API) changeUser(action string, known ...string) http.HandlerFunc {
 		if r.URL.RawQuery != "" {
 			return nil, badRequest("the options belong into a JSON body and not into the URL, and nothing was changed")
 		}
-		options, err := readOptions(r.Body)
+		options, nullDatabase, err := readOptions(r.Body)
+		if err == nil && nullDatabase {
+			err = a.protectAdministrator(r, name)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -88,19 +91,37 @@ func (a *API) changeUser(action string, known ...string) http.HandlerFunc {
 	}
 }
 
+// findUser returns nil if there is no user of this name.
+func (a *API) findUser(r *http.Request, name string) (user *control.User, err error) {
+	err = a.administer(r, func(ctx context.Context, c control.Client) error {
+		users, err := c.Users(ctx)
+		if i := slices.IndexFunc(users, func(u control.User) bool { return u.Name == name }); i >= 0 {
+			user = &users[i]
+		}
+		return err
+	})
+	return user, err
+}
+
+// protectAdministrator refuses "database":null for an administrator. A sign-up service that has failed to fill in the
+// condition would otherwise give its token to a customer who has chosen the same name.
+func (a *API) protectAdministrator(r *http.Request, name string) error {
+	user, err := a.findUser(r, name)
+	if user != nil && user.Role == identity.RoleAdmin.String() {
+		return badRequest("%s is an administrator, so the option database cannot be null: omit it, or send %q",
+			name, control.AllDatabases)
+	}
+	return err
+}
+
 // nameConflict returns the error of a refused request if an existing user is the reason. Its code tells a service
 // whether the user is from its own earlier attempt.
 func (a *API) nameConflict(r *http.Request, action, name string, o control.UserOptions) error {
-	var users []control.User
-	err := a.administer(r, func(ctx context.Context, c control.Client) (err error) {
-		users, err = c.Users(ctx)
+	switch user, err := a.findUser(r, name); {
+	case user == nil:
 		return err
-	})
-	switch i := slices.IndexFunc(users, func(u control.User) bool { return u.Name == name }); {
-	case i < 0:
-		return err
-	case cmp.Or(users[i].Database, control.AllDatabases) != o.Database,
-		action == "add" && users[i].Role != cmp.Or(o.Role, identity.RoleWrite.String()):
+	case cmp.Or(user.Database, control.AllDatabases) != o.Database,
+		action == "add" && user.Role != cmp.Or(o.Role, identity.RoleWrite.String()):
 		return refuse(http.StatusBadRequest, "USER_NAME_TAKEN",
 			"user %q: there is a user of this name with another database or role: choose another name", name)
 	case action == "add":

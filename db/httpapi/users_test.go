@@ -64,6 +64,7 @@ func TestRepeatedSignUp(t *testing.T) {
 	for _, method := range []string{"POST", "DELETE"} {
 		for _, path := range []string{"/v1/users/admin", "/v1/users/admin/tokens"} {
 			s.expect(method, path, with(admin, options), http.StatusBadRequest, "USER_NAME_TAKEN")
+			s.expect(method, path, with(admin, `{"database":null}`), http.StatusBadRequest, "option database")
 		}
 	}
 	id := s.control("user", "tokens", "ann")
