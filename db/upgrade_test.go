@@ -3,6 +3,8 @@ package db_test
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -130,4 +132,24 @@ func TestUpgrade(t *testing.T) {
 			t.Errorf("after going back, cluster.upgrade is %q", got)
 		}
 	})
+}
+
+// A node does not start on data of a program that computes other results, and names its own build.
+func TestDataOfAnotherBuild(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	n := openNode(t, dir)
+	mustRun(t, open(t, n, dir), "create table t(a)")
+	closeNode(t, n)
+	file, err := sqlite.Open(filepath.Join(dir, "db/1/main.sqlite"), sqlite.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(file.Exec("UPDATE _rsqld_meta SET fingerprint = zeroblob(32)"), file.Close()); err != nil {
+		t.Fatal(err)
+	}
+	_, err = tryOpen(t, db.Config{Data: dir})
+	if !errors.Is(err, engine.ErrVersion) || !strings.Contains(err.Error(), runtime.GOOS+"/"+runtime.GOARCH) {
+		t.Errorf("got %v", err)
+	}
 }

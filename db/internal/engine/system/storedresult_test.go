@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
@@ -76,5 +77,17 @@ func TestHugeResult(t *testing.T) {
 	got, err := appendResult(nil, &model.Result{Statements: slices.Repeat(one, 100_000)}, mostResultsBytes)
 	if err != nil || hex.EncodeToString(got) != "0a023001" {
 		t.Errorf("it is encoded as %.20x: %v", got, err)
+	}
+}
+
+// Go 1.27 prints U+1C89 in a quoted name, and Go 1.26 escapes it. Both store the same error.
+func TestPortableError(t *testing.T) {
+	t.Parallel()
+	stored := func(name string) *commandpb.StoredError {
+		return encodeError(&model.Result{Err: portableError{model.NotSupported(name, "no")}})
+	}
+	printed, escaped := stored("é\u1c89"), stored(`é\u1c89`)
+	if !proto.Equal(printed, escaped) || printed.Kind != commandpb.StoredError_KIND_POLICY {
+		t.Errorf("got %v and %v", printed, escaped)
 	}
 }
