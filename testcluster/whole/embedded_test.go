@@ -120,3 +120,21 @@ func TestControlChangesMembers(t *testing.T) {
 		}
 	})
 }
+
+// An idle session does not read the announcements of new leaders. Its node closes all the same.
+func TestEmbeddedClosesWithIdleSession(t *testing.T) {
+	t.Parallel()
+	Start(t, Options{Nodes: 3}, func(c *Cluster) {
+		pool := sql.OpenDB(c.Node(1).db.Connector())
+		defer pool.Close()
+		c.must(pool.Ping())
+		for range 10 {
+			c.Transfer()
+			time.Sleep(time.Second)
+		}
+		release := time.AfterFunc(time.Minute, func() { pool.Close() })
+		if c.Node(1).Stop(); !release.Stop() {
+			c.Error("the node has waited for the session")
+		}
+	})
+}

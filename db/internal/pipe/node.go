@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -52,6 +53,9 @@ func (n *NodeEnd) Flush() error {
 	return n.flush()
 }
 
+// closeGrace is how long a closing node waits for a client to receive.
+const closeGrace = 500 * time.Millisecond
+
 // flush sends the buffered frames to the client. It waits while answers is full.
 func (n *NodeEnd) flush() error {
 	if len(n.gathered) == 0 {
@@ -64,6 +68,14 @@ func (n *NodeEnd) flush() error {
 		return nil
 	case <-n.ctx.Done():
 		return context.Cause(n.ctx)
+	case <-n.closing:
+	}
+	select {
+	case n.answers <- batch:
+		return nil
+	case <-time.After(closeGrace): // an idle client never receives, and must not keep the node open
+		n.end(fault.ErrClosing)
+		return fault.ErrClosing
 	}
 }
 
