@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/transport/identity"
 )
 
 // withPort adds the default port to a host without one.
@@ -25,33 +27,61 @@ func withPort(address string) string {
 	return address
 }
 
-// listenAddresses returns the addresses on which the node tries to listen, in this order. stored is the address of a
-// member, and empty for a new node.
-func (n *Node) listenAddresses(ctx context.Context, stored string) ([]string, error) {
+// listenAddresses returns the addresses on which the node tries to listen, in this order.
+func (n *Node) listenAddresses(ctx context.Context) ([]string, error) {
 	switch c := &n.config; {
 	case c.Listen != "":
 		return []string{c.Listen}, nil
-	case c.Advertise != "", stored == "" && len(c.Join) == 0:
+	case c.Advertise != "":
+		return []string{addressTowards(c.Join, c.Advertise)}, nil
+	case n.self.Address != "":
+		return n.addressesOfMember(), nil
+	case len(c.Join) == 0:
 		return []string{DefaultListen}, nil
-	case isLoopback(stored): // a restore leaves a random port there
-		return []string{DefaultListen, stored}, nil
-	case stored != "": // the directory may have moved to another machine
-		return []string{stored, DefaultListen}, nil
 	}
-	for logged := false; ; logged = true {
-		r, err := findRoute(n.config.Join)
-		switch {
-		case err == nil && r.remote:
-			return []string{withPort(r.source)}, nil
-		case err == nil: // a peer on this machine may have the port
-			return []string{withPort(r.source), DefaultListen}, nil
-		case !logged:
-			n.log.Info("could not join yet", "err", err)
-		}
+	return n.addressesOfJoiner(ctx)
+}
+
+// addressTowards returns the address that reaches peers on other machines, with the port of another address. Without such
+// peers it is DefaultListen.
+func addressTowards(peers []string, withPortOf string) string {
+	r, err := findRoute(peers)
+	if err != nil || !r.remote {
+		return DefaultListen
+	}
+	_, port, _ := net.SplitHostPort(withPortOf) // it was checked
+	return net.JoinHostPort(r.source, port)
+}
+
+func (n *Node) addressesOfMember() []string {
+	stored := n.self.Address
+	other := addressTowards(n.config.Join, stored) // the machine may have got another address
+	hasJoined := len(n.self.Members) > 1 && n.self.Epoch == identity.Epoch{}
+	if isLoopback(stored) && (!hasJoined || other != DefaultListen) { // a restore leaves a random port
+		return []string{other, stored}
+	}
+	return []string{stored, other}
+}
+
+// addressesOfJoiner waits until the name of a peer resolves, and the network has a route to it.
+func (n *Node) addressesOfJoiner(ctx context.Context) (addresses []string, _ error) {
+	r, err := findRoute(n.config.Join)
+	if err != nil {
+		n.log.Info("could not join yet", "err", err)
+	}
+	for ; err != nil; r, err = findRoute(n.config.Join) {
 		if !task.Sleep(ctx, time.Second) {
 			return nil, fmt.Errorf("choosing an address that reaches --join: %w", err)
 		}
 	}
+	if r.remote || !n.secret.IsZero() { // with a secret, Join contains the node's own address
+		return []string{withPort(r.source)}, nil
+	}
+	const firstPort, ports = 4001, 9 // a peer on this machine may have the first one
+	for port := firstPort; port < firstPort+ports; port++ {
+		addresses = append(addresses, net.JoinHostPort(r.source, strconv.Itoa(port)))
+	}
+	return addresses, nil
 }
 
 // A route leads to the peers of a new node.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/internal/engine/files"
@@ -56,29 +57,28 @@ func (n *Node) identify(ctx context.Context, conn *sockets, known bool) (err err
 	return n.keyring.Load()
 }
 
-// checkToken notices a join token of another cluster. It refuses to start a node that has founded its own cluster and was
-// always alone, because its user expects it to join, and it would take writes that the other cluster never sees. After a
-// recovery, a restore or a new CA, such a token is only a leftover in the configuration.
-func (n *Node) checkToken() error {
-	state := n.engine.State()
-	if len(n.config.Join) == 0 || len(n.self.Members) > 1 || len(state.Keys) > 1 {
-		return nil
-	}
-	ca := n.keyring.Identity().CA
-	if !join.IsForeignToken(n.config.Token, ca) {
+// checkSoleNode looks at a node that has founded a cluster, was always alone, and is now told to join. Its user expects a
+// member of another cluster, which would never see the writes of this one. A token of that cluster proves the mistake,
+// unless it is a leftover from before a recovery, a restore or a new CA.
+func (n *Node) checkSoleNode() error {
+	isOther := func(address string) bool { return address != n.address }
+	if !slices.ContainsFunc(n.config.Join, isOther) || len(n.self.Members) > 1 || len(n.engine.State().Keys) > 1 {
 		return nil
 	}
 	restored, err := files.WasReplaced(n.dir.File("db"))
 	if err != nil {
 		return err
 	}
-	if restored || n.self.Epoch != (identity.Epoch{}) || identity.Number(ca) > 1 {
-		n.log.Warn("this node is a cluster of its own, and ignores the join token", "node", n.self.Node)
-		return nil
+	ca := n.keyring.Identity().CA
+	hasPast := restored || n.self.Epoch != identity.Epoch{} || identity.Number(ca) > 1
+	if !hasPast && join.IsForeignToken(n.config.Token, ca) {
+		return fmt.Errorf("%w: %s contains a cluster of its own, and the join token belongs to another one: "+
+			"to join, use an empty directory with --data, or delete this one with its databases; "+
+			"to keep it, omit --join", fault.ErrUsage, n.dir.Path)
 	}
-	return fmt.Errorf("%w: %s contains a cluster of its own, and the join token belongs to another one: "+
-		"to join, use an empty directory with --data, or delete this one with its databases; to keep it, omit --join",
-		fault.ErrUsage, n.dir.Path)
+	n.log.Warn("this node is a cluster of its own, and joins no other one: for that it needs an empty data directory",
+		"node", n.self.Node, "data", n.dir.Path)
+	return nil
 }
 
 // becomeMember fills an empty data directory by joining or founding a cluster.

@@ -159,6 +159,11 @@ func (n *Node) openParts(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, conn.Close())
 	}
+	if known {
+		if err := n.checkSoleNode(); err != nil {
+			return errors.Join(err, log.Close(), conn.Close())
+		}
+	}
 	if err := n.connect(conn, log, recovered); err != nil {
 		return err
 	}

@@ -52,7 +52,7 @@ func (n *Node) listen(ctx context.Context) (*sockets, error) {
 
 // openSockets listens on the first of the listenAddresses that is available.
 func (n *Node) openSockets(ctx context.Context, s *sockets) error {
-	addresses, err := n.listenAddresses(ctx, n.self.Address)
+	addresses, err := n.listenAddresses(ctx)
 	if err != nil {
 		return err
 	}
@@ -64,12 +64,12 @@ func (n *Node) openSockets(ctx context.Context, s *sockets) error {
 			continue
 		}
 		s.packets, s.clients = packets, append(s.clients, clients)
-		if first != nil && !isLoopback(addresses[0]) {
+		if isLoopback(address) && !isLoopback(addresses[0]) {
 			s.makeshift = true
 			n.log.Warn("only this machine can reach the node: choose its address with --listen", "err", first)
 		}
 		if n.config.Listen == "" && !isLoopback(address) {
-			n.address = address // it may be a name
+			n.address = cmp.Or(n.address, address) // it may be a name
 			n.listenForCommands(s)
 		}
 		return nil

@@ -123,9 +123,6 @@ func (n *Node) openDatabases(ctx context.Context) (err error) {
 	if err := n.checkEpoch(); err != nil {
 		return err
 	}
-	if err := n.checkToken(); err != nil {
-		return err
-	}
 	n.history = heal.OpenHistory(n.dir, n.log, n.config.Clock)
 	n.keeper = heal.NewKeeper(heal.KeeperConfig{
 		Databases: n.databases, Dir: n.dir, History: n.history, Log: n.log, Self: n.self.Node, Volume: n.volume,

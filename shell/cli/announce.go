@@ -36,11 +36,11 @@ func announce(w io.Writer, n *servedNode, config db.Config, shared string) {
 		}
 		return
 	}
-	fmt.Fprintf(w, "open a shell: rsqld sql %s --cred %s\n", n.Address(), word(credential))
+	fmt.Fprintf(w, "open a shell: rsqld sql %s --cred %s\n", word(n.Address()), word(credential))
 	token := n.JoinToken()
 	if token == "" && config.JoinSecret == "" {
 		token = "join-token"
-		fmt.Fprintf(w, "get a token:  rsqld token --addr %s --cred %s >%s\n", n.Address(), word(credential), token)
+		fmt.Fprintf(w, "get a token:  rsqld token --addr %s --cred %s >%s\n", word(n.Address()), word(credential), token)
 	}
 	self := db.Member{ID: n.ID(), Address: n.Address()} // a new cluster may not have stored its first member yet
 	data, address := nextNode(append(n.Members(), self))

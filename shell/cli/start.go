@@ -70,7 +70,7 @@ func startCommand() command {
 			config := db.Config{TokenWait: tokenWait}
 			var o startOptions
 			flags.StringVar(&config.Data, "data", defaultData, "data directory of the node, `DIR`")
-			flags.StringVar(&config.Listen, "listen", "", "address to listen on, `HOST[:PORT]` (default: the network address "+
+			flags.StringVar(&config.Listen, "listen", "", "address to listen on, `HOST[:PORT]` (default: the address "+
 				"of the last start, or the one that reaches --join, or "+db.DefaultListen+")")
 			flags.StringVar(&config.Advertise, "advertise", "", "address that peers and clients connect to, `HOST[:PORT]` (default: the one of --listen)")
 			flags.StringSliceVar(&config.Join, "join", nil, "members of the cluster to join, or new addresses of members if all addresses have changed, `HOST[:PORT],...`")

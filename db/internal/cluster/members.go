@@ -30,7 +30,7 @@ func (cl *Cluster) Members() []Member {
 	var members []Member
 	if cl.engine.MemberKey(cl.self.Node) == nil {
 		for _, m := range cl.self.Members {
-			members = append(members, Member{ID: m.Node, Name: m.Name, Address: m.Address})
+			members = append(members, Member{m.Node, m.Name, m.Address, m.Node == cl.self.Node && cl.self.Learner})
 		}
 	} else {
 		for _, m := range cl.engine.Members() {

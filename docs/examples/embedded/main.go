@@ -33,7 +33,7 @@ const closeTimeout = 10 * time.Second
 func main() {
 	address := flag.String("listen", "localhost:8080", "`address` of the web service")
 	data := flag.String("data", "data", "`directory` of the node")
-	node := flag.String("node", "localhost:4001", "`address` of the node, for the other nodes")
+	node := flag.String("node", "", "`address` of the node (default: port 4001 of the address that reaches the others)")
 	join := flag.String("join", "", "`addresses` of the nodes, separated by commas; if empty, create a cluster")
 	token := flag.String("token", "", "join `token` or @FILE, instead of the variable JOIN_SECRET")
 	flag.Parse()

@@ -20,12 +20,15 @@ enter() {
 }
 on() { (enter "$@"); }
 
+# ready ADDRESS waits for the node that was started last.
+ready() { until on 1 rsqld health --ready --addr "$1" >/dev/null 2>&1; do kill -0 $!; sleep 0.1; done; }
+
 # node HOST COMMAND… starts a node, and waits until it is ready.
 node() {
 	[ "$1" = 1 ] || [ -e "$1/join-token" ] || cp 1/rsqld-data/join-token "$1"
 	enter "$@" >"$1.log" 2>&1 &
 	: "${first:=$!}"
-	until on 1 rsqld health --ready --addr "10.0.0.$1" >/dev/null 2>&1; do kill -0 $!; sleep 0.1; done
+	ready "10.0.0.$1"
 }
 
 # alone FLAG… starts a node on host 4 that has a cluster of its own.
@@ -61,3 +64,12 @@ kill $! && wait $!
 node 4 rsqld -join 10.0.0.2 -token @join-token
 on 1 rsqld nodes
 grep console 4.log
+
+# The learner's machine gets another address, and the first machine a second node.
+kill $! && wait $!
+ip -n h4 address flush dev eth0
+ip -n h4 address add 10.0.0.44/24 dev eth0
+enter 4 rsqld -join 10.0.0.2 -token @join-token >4.log 2>&1 &
+ready 10.0.0.44
+enter 1 rsqld -data second -join 10.0.0.1 -token @rsqld-data/join-token >second.log 2>&1 &
+ready 10.0.0.1:4002
