@@ -80,7 +80,7 @@ func TestBackUpAndRestoreAll(t *testing.T) {
 	restored.must("user revoke bob")
 	restored.must("user add late --database blog")
 	_, said = restored.must("restore --all --yes --keep-tokens " + dir)
-	mustContain(t, said, "differ from the saved ones: bob\n", "differs from the saved one: blog\n")
+	mustContain(t, said, "differ from the saved ones: bob\n", "will read its rows: late\n")
 	restored.fails("sql"+bob+readName, 2, "revoked")
 	restored.must("user token bob")
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/transport/identity"
 )
@@ -37,9 +38,21 @@ func (e *Environment) resolve(t target) (_ target, err error) {
 		return t, errEmptyCredential
 	case !hasLocalCredential():
 		t, err = e.withStoredCredential(t)
+	case t.address == "":
+		t.address = addressesOfDefaultNode()
 	}
 	t.address, t.isResolved = cmp.Or(t.address, defaultAddress), true
 	return t, err
+}
+
+// addressesOfDefaultNode returns where the node of the default data directory may listen. Its advertised address comes
+// second, because that may be reachable only from other machines.
+func addressesOfDefaultNode() string {
+	self, err := datadir.ReadNode(filepath.Join(defaultData, "node.json"))
+	if err != nil || self.Address == defaultAddress { // the directory may contain only a copy of admin.pem
+		return defaultAddress
+	}
+	return defaultAddress + "," + self.Address
 }
 
 // withDirectory completes a target by the node of --data. Its admin.pem is preferred, because a credential from its

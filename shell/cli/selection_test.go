@@ -74,7 +74,7 @@ func TestSelection(t *testing.T) {
 	}
 
 	command("user", "remove", "distant", "--login", "mine").expect(t, 1, "", "bound to the database")
-	command("user", "remove", "distant").expect(t, 1, "", "bound to the database")
+	command("user", "set", "distant", "--role", "read").expect(t, 0, "", "the keys in RSQLD_DATA apply")
 	w := command("login", "mine")
 	w.variables = map[string]string{"RSQLD_ADDR": mine.address, "RSQLD_CRED": a.cluster.Credential()}
 	w.expect(t, 0, "", "warning: the login mine had another address or user")

@@ -47,7 +47,11 @@ func TestSQLTerminal(t *testing.T) {
 func TestConnecting(t *testing.T) {
 	w := newWorld("sql", "10.0.0.1:4001", "--cred", "c.pem", "--level", "strong", "-c", "select 1")
 	w.run()
-	if want := (target{address: "10.0.0.1:4001", credential: "c.pem", level: "strong", isResolved: true}); w.target != want {
+	want := target{
+		address: "10.0.0.1:4001", credential: "c.pem", level: "strong", isResolved: true,
+		selection: selection{isUserNamed: true},
+	}
+	if w.target != want {
 		t.Errorf("it connects to %+v, want %+v", w.target, want)
 	}
 	if got := w.cluster.seen[0].Level; got != "strong" {

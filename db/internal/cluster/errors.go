@@ -30,7 +30,10 @@ func (cl *Cluster) NoQuorum() *fault.Error {
 		return cl.disk.FullError("no node can lead")
 	}
 	why := fmt.Sprintf("this node can reach %d of %d voters", reached, voters)
-	if reached > voters/2 {
+	switch {
+	case reached == voters && voters > 1: // a connection counts until it times out
+		why = "no leader is elected yet, or this node has just been cut off from the others"
+	case reached > voters/2:
 		why = cl.leaderlessText() + ", though " + why
 	}
 	return fault.NoLeader(fmt.Sprintf("no quorum: %s%s; reads at level local still work", why, cl.blockedText()))
