@@ -42,8 +42,8 @@ func (n *Node) listenAddresses(ctx context.Context) ([]string, error) {
 	return n.addressesOfJoiner(ctx)
 }
 
-// addressTowards returns the address that reaches peers on other machines, with the port of another address. Without such
-// peers it is DefaultListen.
+// addressTowards returns the address that reaches peers on other machines, with the port of another address. Without
+// such peers it is DefaultListen.
 func addressTowards(peers []string, withPortOf string) string {
 	r, err := findRoute(peers)
 	if err != nil || !r.remote {

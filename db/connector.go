@@ -16,8 +16,8 @@ const localClient = "embedded"
 // call returns a new Connector. The caller closes it, directly or with [database/sql.DB.Close]. It works until the node
 // is closed.
 //
-// After Open, statements wait within their contexts until the node has caught up with its cluster, so they see all writes
-// that were acknowledged before. Reads at [driver.LevelLocal] never wait, and need no quorum.
+// After Open, statements wait within their contexts until the node has caught up with its cluster, so they see all
+// writes that were acknowledged before. Reads at [driver.LevelLocal] never wait, and need no quorum.
 func (n *Node) Connector() *driver.Connector {
 	c, err := n.ConnectorWith(driver.Config{})
 	if err != nil {

@@ -16,7 +16,8 @@
 //	defer pool.Close()
 //
 // The instances may start in any order: the first statement waits for the cluster within its context. With only Data,
-// [Open] starts a cluster of one node. docs/embedding.md is the guide, and the sections below describe what a node does.
+// [Open] starts a cluster of one node. docs/embedding.md is the guide, and the sections below describe what a node
+// does.
 //
 // # Requests
 //
@@ -77,8 +78,8 @@
 //
 // # Parts
 //
-// This package opens and closes a node, and connects its parts: an engine that executes SQL deterministically, a replica
-// of the log, and a transport. docs/internals.md lists their packages.
+// This package opens and closes a node, and connects its parts: an engine that executes SQL deterministically, a
+// replica of the log, and a transport. docs/internals.md lists their packages.
 //
 // The package is for users of rsqld.
 package db

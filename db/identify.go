@@ -43,7 +43,8 @@ func (n *Node) identify(ctx context.Context, conn *sockets, known bool) (err err
 	if n.self.Address != n.address && !conn.makeshift { // clients on this machine compare it with the one that they want
 		n.self.Address = n.address
 		if err := n.dir.Commit(n.self); err != nil { // the disk may be full
-			n.log.Warn("the new address of the node was not stored", "node", n.self.Node, "address", n.address, "err", err)
+			n.log.Warn("the new address of the node was not stored",
+				"node", n.self.Node, "address", n.address, "err", err)
 		}
 	}
 	if n.clusterID, err = n.self.ClusterID(); err != nil {
@@ -57,9 +58,9 @@ func (n *Node) identify(ctx context.Context, conn *sockets, known bool) (err err
 	return n.keyring.Load()
 }
 
-// checkSoleNode looks at a node that has founded a cluster, was always alone, and is now told to join. Its user expects a
-// member of another cluster, which would never see the writes of this one. A token of that cluster proves the mistake,
-// unless it is a leftover from before a recovery, a restore or a new CA.
+// checkSoleNode looks at a node that has founded a cluster, was always alone, and is now told to join. Its user expects
+// a member of another cluster, which would never see the writes of this one. A token of that cluster proves the
+// mistake, unless it is a leftover from before a recovery, a restore or a new CA.
 func (n *Node) checkSoleNode() error {
 	isOther := func(address string) bool { return address != n.address }
 	if !slices.ContainsFunc(n.config.Join, isOther) || len(n.self.Members) > 1 || len(n.engine.State().Keys) > 1 {

@@ -155,7 +155,8 @@ func TestJoinInterrupted(t *testing.T) {
 	}
 }
 
-// A node that has founded its own cluster refuses the token of another one. Its own token, or a missing file, is harmless.
+// A node that has founded its own cluster refuses the token of another one. Its own token, or a missing file, is
+// harmless.
 func TestTokenOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	other, dir := openNode(t, t.TempDir()), t.TempDir()

@@ -26,8 +26,8 @@ func (c Client) JoinToken(ctx context.Context, o JoinOptions) (string, error) {
 	return issued.Token, err
 }
 
-// Remove permanently removes the member that has an id or a name. The disk of a voter keeps the key of the CA, so rotate
-// the CA if others could read that disk.
+// Remove permanently removes the member that has an id or a name. The disk of a voter keeps the key of the CA, so
+// rotate the CA if others could read that disk.
 func (c Client) Remove(ctx context.Context, node string) error {
 	_, err := c.Visit(ctx, "remove", []string{node}, nil)
 	return err
@@ -45,8 +45,8 @@ func (c Client) Demote(ctx context.Context, node string) error {
 	return err
 }
 
-// Transfer moves the leadership to the voter that has an id or a name, and returns the new leader. If node is empty, the
-// leader chooses one.
+// Transfer moves the leadership to the voter that has an id or a name, and returns the new leader. If node is empty,
+// the leader chooses one.
 func (c Client) Transfer(ctx context.Context, node string) (Member, error) {
 	if node == "" {
 		return queryOne[Member](ctx, c, "transfer")

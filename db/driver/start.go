@@ -32,7 +32,8 @@ func (c *Connector) awaitStart(ctx context.Context) error {
 	return nil
 }
 
-// awaitLevel waits until the node has started, unless a request may read old rows. An empty level is that of the session.
+// awaitLevel waits until the node has started, unless a request may read old rows. An empty level is that of the
+// session.
 func (c *Conn) awaitLevel(ctx context.Context, level Level) error {
 	if !c.connector.isStarting() || cmp.Or(level, c.level, c.connector.config.Level) == LevelLocal {
 		return nil

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// browserCertificate returns a self-signed certificate for a host. Browsers lack Ed25519, the algorithm of the cluster's
-// certificates, and would end the handshake without offering their user an exception.
+// browserCertificate returns a self-signed certificate for a host. Browsers lack Ed25519, the algorithm of the
+// cluster's certificates, and would end the handshake without offering their user an exception.
 func browserCertificate(host string) (*tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

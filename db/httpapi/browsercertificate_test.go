@@ -21,7 +21,8 @@ func TestBrowserCertificate(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if usable, named := browser.SupportsCertificate(certificate), leaf.VerifyHostname(host); usable != nil || named != nil {
+		usable, named := browser.SupportsCertificate(certificate), leaf.VerifyHostname(host)
+		if usable != nil || named != nil {
 			t.Errorf("%s: %v, %v", host, usable, named)
 		}
 	}

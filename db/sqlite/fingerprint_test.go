@@ -10,8 +10,8 @@ import (
 	"github.com/rsqld/rsqld/db/internal/ucd"
 )
 
-// The fingerprint is the same each time it is computed. On linux/amd64, it is what `rsqld version` of release 0.4.0 prints
-// if Go 1.26 or Go 1.27 has built it.
+// The fingerprint is the same each time it is computed. On linux/amd64, it is what `rsqld version` of release 0.4.0
+// prints if Go 1.26 or Go 1.27 has built it.
 func TestFingerprint(t *testing.T) {
 	again, err := Newest.computeSamples()
 	first, firstErr := Newest.samples()

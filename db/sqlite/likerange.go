@@ -26,8 +26,8 @@ func (l *like) allowRanges(on bool) {
 	}
 }
 
-// mayUseRanges reports whether a new statement calls LIKE or GLOB, and uses only ordinary tables. Virtual tables compile
-// statements of their own, and those that use the schema table cannot simply be compiled twice.
+// mayUseRanges reports whether a new statement calls LIKE or GLOB, and uses only ordinary tables. Virtual tables
+// compile statements of their own, and those that use the schema table cannot simply be compiled twice.
 func (s *Stmt) mayUseRanges() (calls bool) {
 	const schemaRoot = 1
 	for program := range s.programs() {
@@ -204,9 +204,9 @@ func (c *Conn) lacksBlobs(r textRange) (bool, error) {
 			continue
 		}
 		name := func(p uintptr) string { return sqltext.QuoteName(goString(p)) }
+		columns := unsafe.Slice(at[lib.TColumn](table.FaCol), table.FnCol)
 		lookup := fmt.Sprintf("SELECT 1 FROM main.%s INDEXED BY %s WHERE %s COLLATE %s >= x'' LIMIT 1",
-			name(table.FzName), name(x.FzName),
-			name(unsafe.Slice(at[lib.TColumn](table.FaCol), table.FnCol)[column].FzCnName), name(*at[uintptr](x.FazColl)))
+			name(table.FzName), name(x.FzName), name(columns[column].FzCnName), name(*at[uintptr](x.FazColl)))
 		lacks := true
 		err := c.eachRow(lookup, func(*Stmt) { lacks = false })
 		return lacks, err

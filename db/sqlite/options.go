@@ -156,14 +156,8 @@ var (
 // guards returns the options and limits of every connection. They forbid writes to shadow tables and to the schema
 // table, functions in the schema that are not marked as innocuous, extensions and attached databases.
 func guards() ([]ConfigValue, []LimitValue) {
-	return []ConfigValue{
-			{ConfigDefensive, true},
-			{ConfigTrustedSchema, false},
-			{ConfigLoadExtension, false},
-		}, []LimitValue{
-			{LimitAttached, 0},
-			{LimitWorkerThreads, 0},
-		}
+	configs := []ConfigValue{{ConfigDefensive, true}, {ConfigTrustedSchema, false}, {ConfigLoadExtension, false}}
+	return configs, []LimitValue{{LimitAttached, 0}, {LimitWorkerThreads, 0}}
 }
 
 var busyTimeout = Pragma{Name: "busy_timeout", Value: strconv.Itoa(BusyMillis), Want: strconv.Itoa(BusyMillis)}

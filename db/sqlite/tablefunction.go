@@ -30,7 +30,8 @@ func connOf(tls *libc.TLS) *Conn {
 	return c.(*Conn)
 }
 
-// declareTableFunction implements xConnect for a table with the columns of a CREATE TABLE. Views and triggers may use it.
+// declareTableFunction implements xConnect for a table with the columns of a CREATE TABLE. Views and triggers may use
+// it.
 func declareTableFunction(tls *libc.TLS, db, table uintptr, create string) int32 {
 	l, definition := connOf(tls).lib, allocString(tls, create)
 	if definition == 0 {

@@ -55,8 +55,8 @@ func announce(w io.Writer, n *servedNode, config db.Config, shared string) {
 	fmt.Fprintln(w, "              for nodes on other machines, start this one with --listen and its network address")
 }
 
-// announceRemoteJoin prints the command for a node on another machine. It names the file of the token, because the output
-// of a service goes to logs that others can read.
+// announceRemoteJoin prints the command for a node on another machine. It names the file of the token, because the
+// output of a service goes to logs that others can read.
 func announceRemoteJoin(w io.Writer, address, tokenFile string, needsToken bool, shared string) {
 	if !needsToken {
 		fmt.Fprintf(w, "add a node:   rsqld --join %s%s\n", word(address), shared)

@@ -87,8 +87,9 @@ func TestOnce(t *testing.T) {
 		"client 1: put(a, 5) from 1 to 2: ack": {7},
 		"applied 2 times":                      {5, 5},
 		"put(a, 7), open since 5: applied 2":   {5, 7, 7},
+		"never requested: [8 9]":               {9, 5, 8},
+
 		"append(a, 6) refused from 3 to 4: applied although refused": {5, 6},
-		"never requested: [8 9]":                                     {9, 5, 8},
 	} {
 		err := script(t, all).CheckOnce(applied)
 		if (err != nil) != (wrong != "") || err != nil && !strings.Contains(err.Error(), wrong) {

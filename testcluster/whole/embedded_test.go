@@ -115,7 +115,8 @@ func TestControlChangesMembers(t *testing.T) {
 			c.must(step.change(ctx, "3"))
 			c.Eventually(fmt.Sprint("the effect of step ", i), func() bool {
 				leader := c.Node(2).db
-				return len(leader.Status().Raft.Configuration.Voters) == step.voters && len(leader.Members()) == step.members
+				return len(leader.Status().Raft.Configuration.Voters) == step.voters &&
+					len(leader.Members()) == step.members
 			})
 		}
 	})

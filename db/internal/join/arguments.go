@@ -24,7 +24,8 @@ func readToken(text string) (token identity.Token, err error) {
 	return token, nil
 }
 
-// IsForeignToken reports whether Config.Token is a token of another CA. A member needs no token, so its file may be gone.
+// IsForeignToken reports whether Config.Token is a token of another CA. A member needs no token, so its file may be
+// gone.
 func IsForeignToken(text string, ca *x509.Certificate) bool {
 	token, err := readToken(text)
 	return text != "" && err == nil && !token.Matches(ca.Raw)

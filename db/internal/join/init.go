@@ -13,8 +13,8 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/joinpb"
 )
 
-// Init lets the node at address (host:port) create the cluster of the nodes that were started with the same join secret.
-// It returns when that node is a member. created is false if the cluster already existed.
+// Init lets the node at address (host:port) create the cluster of the nodes that were started with the same join
+// secret. It returns when that node is a member. created is false if the cluster already existed.
 func Init(ctx context.Context, address, secret string) (id [16]byte, created bool, err error) {
 	if err := cluster.CheckAddress("the address", address); err != nil {
 		return id, false, err

@@ -36,7 +36,8 @@ func Compile(source string, edition ucd.Edition) (_ *regexp.Regexp, size int, _ 
 	}
 	size = elements(parsed)
 	if size > maxSize {
-		return nil, size, fmt.Errorf("a regular expression with %d elements is too large, the limit is %d", size, maxSize)
+		return nil, size, fmt.Errorf("a regular expression with %d elements is too large, the limit is %d",
+			size, maxSize)
 	}
 	compiled, err := regexp.Compile(explicit)
 	return compiled, size, err
@@ -45,8 +46,8 @@ func Compile(source string, edition ucd.Edition) (_ *regexp.Regexp, size int, _ 
 // escapes matches the name of a class, and all other escapes so that it stays in step with them.
 var escapes = regexp.MustCompile(`(?s)\\(?:[pP]\{\^?([\w -]+)\}|Q.*?(?:\\E|$)|.)`)
 
-// checkSyntax returns the error that package syntax would return if it knew the classes of the edition. It replaces each
-// name by one of the same length that every Go knows, or none.
+// checkSyntax returns the error that package syntax would return if it knew the classes of the edition. It replaces
+// each name by one of the same length that every Go knows, or none.
 func checkSyntax(source string, edition ucd.Edition) error {
 	neutral := []byte(source)
 	for _, match := range escapes.FindAllStringSubmatchIndex(source, -1) {

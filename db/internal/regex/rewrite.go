@@ -100,7 +100,8 @@ func (w *rewriter) openGroup() {
 	w.keep(match[0])
 }
 
-// unquote turns the text between \Q and \E into ordinary atoms. An empty quotation remains, because it separates tokens.
+// unquote turns the text between \Q and \E into ordinary atoms. An empty quotation remains, because it separates
+// tokens.
 func (w *rewriter) unquote() {
 	text, rest, _ := strings.Cut(w.rest[2:], `\E`)
 	w.keep(`\Q\E`)

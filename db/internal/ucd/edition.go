@@ -29,8 +29,8 @@ func (e Edition) Version() string {
 	return "15.0.0"
 }
 
-// Class returns the characters of a category or a script, which the caller must not change. The case of the name and its
-// separators do not matter.
+// Class returns the characters of a category or a script, which the caller must not change. The case of the name and
+// its separators do not matter.
 func (e Edition) Class(name string, ignoreCase bool) (s Set, exists bool) {
 	c, exists := e.tables().classes[classKey(name)]
 	switch {

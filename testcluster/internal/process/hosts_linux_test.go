@@ -18,7 +18,8 @@ var onHost = regexp.MustCompile(`(?m)^    (rsqld .*?) +# on 10\.0\.0\.(\d)$`)
 // TestReadmeOnThreeHosts runs the README's commands in network namespaces, and then the rest of testdata/hosts.sh.
 func TestReadmeOnThreeHosts(t *testing.T) {
 	long(t)
-	if out, err := exec.Command("unshare", "-Urn", "ip", "link", "add", "lan", "type", "bridge").CombinedOutput(); err != nil {
+	probe := exec.Command("unshare", "-Urn", "ip", "link", "add", "lan", "type", "bridge")
+	if out, err := probe.CombinedOutput(); err != nil {
 		machine.Lacks(t, "the program ip, or network namespaces: %v: %s", err, out)
 	}
 	readme, commands := readFile(t, "../../../README.md"), ""

@@ -17,7 +17,8 @@ import (
 )
 
 var (
-	// pageStep matches a block of code, or a sentence that tells the reader to pause, continue or restart the first node.
+	// pageStep matches a block of code, or a sentence that tells the reader to pause, continue or restart the first
+	// node.
 	pageStep = regexp.MustCompile("(?s)```([a-z]+)\n(.*?)```|Press Ctrl-Z in the first|Type `fg` in the first" +
 		"|Start the first node again")
 	// startsNodes matches a block whose lines keep their terminals.
@@ -58,8 +59,9 @@ func firstPage(t *testing.T, page string) string {
 		switch language, code := found[1], found[2]; {
 		case language == "":
 			verb, _, _ := strings.Cut(found[0], " ")
-			script += map[string]string{"Press": "kill -STOP $first", "Type": "kill -CONT $first", "Start": "node rsqld"}[verb]
-			script += "\n"
+			script += map[string]string{
+				"Press": "kill -STOP $first", "Type": "kill -CONT $first", "Start": "node rsqld",
+			}[verb] + "\n"
 		case language == "sh" && startsNodes.MatchString(code):
 			for line := range strings.Lines(code) {
 				script += "node " + line
@@ -77,8 +79,8 @@ func firstPage(t *testing.T, page string) string {
 	return runScript(t, t.TempDir(), script)
 }
 
-// typedSession returns a command that types what the transcript of a shell shows. At the comment, it kills the first node
-// as soon as the table has its row. prefix precedes the commands of rsqld.
+// typedSession returns a command that types what the transcript of a shell shows. At the comment, it kills the first
+// node as soon as the table has its row. prefix precedes the commands of rsqld.
 func typedSession(prefix, transcript string) string {
 	command, rest, _ := strings.Cut(prefix+strings.TrimPrefix(transcript, "$ "), "\n")
 	typist := "{ cat <<END\n"

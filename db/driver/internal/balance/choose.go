@@ -91,7 +91,8 @@ func (t *Table) Elsewhere(s Session) (addresses []string) {
 	return addresses
 }
 
-// Promising returns the addresses of Elsewhere except those whose last attempt was abandoned, and would probably be slow.
+// Promising returns the addresses of Elsewhere except those whose last attempt was abandoned, and would probably be
+// slow.
 func (t *Table) Promising(s Session) []string {
 	return slices.DeleteFunc(t.Elsewhere(s), func(address string) bool { return t.place(address).doubted })
 }
