@@ -69,3 +69,30 @@ func TestShortFormats(t *testing.T) {
 	o.prints(`sql -c "select '\G' a\G select 2\g select 3 a\gx; select 4 -- \G"`,
 		"    a = \\G\n2\n    a = 3\n4\n")
 }
+
+func TestConnectWarnsOfNodeThatIsBehind(t *testing.T) {
+	c, err := testcluster.Start(t.Context(), testcluster.Config{Nodes: 1, Learners: 1, Dir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	o := operator{t, c}
+	o.must(`sql --level linearizable -c ".connect n2" -c .tables`)
+	if err := c.Partition([]int{1}, []int{2}); err != nil {
+		t.Fatal(err)
+	}
+	o.command(`sql -c "create table t(x)" -c ".connect n2" -c ".level local" -c "select 1"`).
+		expect(t, 0, "1\n", "warning: n2 has not confirmed")
+}
+
+func TestTerminatorOfMySQLQueries(t *testing.T) {
+	o := newOperator(t, 0)
+	o.must(`sql -c "create table t(x)"`)
+	for query, command := range map[string]string{
+		`show tables\G`: ".tables", `SHOW CREATE TABLE t\G`: ".schema t", `desc t \G;`: ".schema t",
+		`show tables;\G`: ".tables", `select 1 a;\G`: "select 1 a", `select 1 a; \gx`: "select 1 a",
+	} {
+		want, _ := o.must(`sql --format line -c "` + command + `"`)
+		o.prints(`sql -c "`+query+`" -c "select 2"`, want+"2\n")
+	}
+}

@@ -68,7 +68,17 @@ func dotSet(ctx context.Context, s *Shell, args []string) error {
 		}
 	}
 	s.warnOfOverrides(args)
-	return s.control(ctx, "set", args...)
+	return s.control(ctx, "set", lastValues(args)...)
+}
+
+// lastValues omits each option NAME=VALUE that a later one replaces, because nodes of 0.4.0 refuse two values.
+func lastValues(options []string) (last []string) {
+	for _, option := range options {
+		name, _, _ := strings.Cut(option, "=")
+		last = slices.DeleteFunc(last, func(earlier string) bool { return strings.HasPrefix(earlier, name+"=") })
+		last = append(last, option)
+	}
+	return last
 }
 
 // warnOfOverrides warns of each option NAME=VALUE that replaces another value of its name.

@@ -56,3 +56,12 @@ func TestRotate(t *testing.T) {
 		}
 	}
 }
+
+func TestSetSendsLastValues(t *testing.T) {
+	fake := newFake()
+	fake.answers["control set a.b=2 a="] = &answer{}
+	const want = "warning: a has two values, and the last one applies\n"
+	if messages, _ := runAtFake(t, fake, ".set a=1 a.b=2 a="); messages != want {
+		t.Error(messages)
+	}
+}

@@ -75,6 +75,11 @@ func (s *Shell) dot(ctx context.Context, name string, number int, line string) e
 // runDot runs a dot command and prints its error.
 func (s *Shell) runDot(ctx context.Context, name string, number int, line string) error {
 	s.printSource(line)
+	line, wantsRecords := cutQueryTerminator(line)
+	if wantsRecords {
+		defer func(usual layout) { s.layout = usual }(s.layout)
+		s.layout = s.asRecords()
+	}
 	once, err := s.beginOnce("")
 	if err != nil {
 		return s.fail(Statement{Line: number}, name, err)

@@ -85,6 +85,9 @@ func (s *Shell) report(statement Statement, name string, err error) {
 			b.WriteString(s.message(text.FgCyan, "hint", hint))
 		}
 	}
+	if hint := s.wayOut(err); hint != "" {
+		b.WriteString(s.message(text.FgCyan, "hint", hint))
+	}
 	if name != "" && !utf8.ValidString(statement.Text) {
 		b.WriteString(s.message(text.FgCyan, "hint", "the script is not UTF-8: save it as UTF-8, or convert it with `iconv -f WINDOWS-1252 -t UTF-8`"))
 	}

@@ -125,7 +125,7 @@ func (s *Splitter) scan() (ends bool) {
 	if !begun && s.boundary.Begun() {
 		s.start, s.begun = s.pos, s.Line()
 	}
-	if s.hasTerminators && rest[0] == '\\' && terminator.MatchString(rest) {
+	if s.hasTerminators && (ends || rest[0] == '\\') && terminator.MatchString(rest) {
 		token.Text, ends = terminator.FindString(rest), true
 	}
 	s.pos += len(token.Text)

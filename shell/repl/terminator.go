@@ -8,8 +8,8 @@ import (
 )
 
 // terminator matches what ends a statement in mysql and psql besides a semicolon. \G and \gx also print a value per
-// line. SQL itself has no backslash outside of quotes and comments.
-var terminator = regexp.MustCompile(`^\\(G|gx?)\b`)
+// line. SQL itself has no backslash outside of quotes and comments. A semicolon before the backslash belongs to it.
+var terminator = regexp.MustCompile(`^(;[ \t]*)?\\(G|gx?)\b`)
 
 // newInputSplitter returns a Splitter for the input of the shell, whose statements may end with a terminator.
 func newInputSplitter() *Splitter {
@@ -27,10 +27,19 @@ func cutTerminator(statement string) (sql string, wantsRecords bool) {
 	tokens := sqltext.NewScanner(statement)
 	for t := tokens.Next(); t.Kind != sqltext.End; t = tokens.Next() {
 		if t.Pos == at {
-			return statement[:at] + ";", statement[at:] != `\g`
+			return strings.TrimRight(statement[:at], "; \t") + ";", statement[at:] != `\g`
 		}
 	}
 	return statement, false
+}
+
+// cutQueryTerminator removes the terminator of a query of mysql that the shell translates to a dot command. In other
+// commands, a backslash may belong to a path.
+func cutQueryTerminator(line string) (query string, wantsRecords bool) {
+	if !sqltext.First(line).Is("show", "describe", "desc") {
+		return line, false
+	}
+	return cutTerminator(strings.TrimRight(line, "; \t"))
 }
 
 // asRecords returns the layout that prints a value per line.

@@ -11,7 +11,8 @@ var reasons = []reason{
 		"the execution version selects them, and only the binding may reach into SQLite"},
 	{"db/sqlite", "DescribeBuild", "the engine names the build if its results differ from the stored ones"},
 	{"db/engine", "Engine.VersionInUse", "the node needs the Unicode edition of its cluster"},
-	{"shell/repl", "Options.Connect Options.Members", "the program owns the connections that .connect changes"},
+	{"shell/repl", "Options.Connect Options.Members Shell.Connect Shell.Members",
+		"the program owns the connections that .connect changes"},
 	{"transport", "Config.TakeSocket", "all kinds of connections share one budget of descriptors"},
 	{"db/archive/s3", "Options.Logger", "it warns of ignored settings"},
 }
