@@ -75,5 +75,8 @@ func (r *restore) executeDump(ctx context.Context, progress *progress, content i
 		}
 		encoding.check(progress, r.name(), statement)
 	}
-	return x.end()
+	if err := x.end(); err != nil {
+		return err
+	}
+	return warnOfDefaults(conn, progress)
 }

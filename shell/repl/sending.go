@@ -105,6 +105,9 @@ func (x *sending) prepare(ctx context.Context) (err error) {
 	if err := x.checkDefinitions(); err != nil {
 		return err
 	}
+	if err := warnOfDefaults(x.conn, x.progress); err != nil {
+		return err
+	}
 	x.schema.Tables = slices.DeleteFunc(x.schema.Tables, func(t dump.Table) bool {
 		module, _ := sqltext.Module(t.SQL)
 		if module == "fts5vocab" {

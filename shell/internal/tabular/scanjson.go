@@ -43,6 +43,7 @@ type jsonFile struct {
 	foreign                 bool   // a record is not written as in an export of the table
 	inner                   string // a member of the first row that contains an array of objects
 	surrogates, short, long finding
+	indented                finding // nested values with line ends
 }
 
 // scanJSON finds the records, creates a field for each name of a member, and examines all values.
@@ -108,6 +109,8 @@ func (j *jsonFile) scan(source Source) error {
 	}
 	report(w.nans, "NaN is read as null in %s", "place")
 	report(j.surrogates, "half of a surrogate pair is replaced by U+FFFD in %s", "text")
+	report(j.indented, "nested JSON keeps its indentation and line ends in %s: compare json(COLUMN), "+
+		"which removes them", "value")
 	report(j.short, "elements are missing in %s: the rest is NULL or its default", "row")
 	report(j.long, "there are more elements than columns in %s: they are not loaded", "row")
 	if j.rows == 1 && j.array && j.inner != "" && j.creates() {
@@ -263,6 +266,9 @@ func (j *jsonFile) observeValue(f *field, raw []byte, line int) (size int) {
 		case !j.isNull(value):
 			if raw[0] == '"' && losesSurrogate(raw, value) {
 				j.surrogates.add(line, "")
+			}
+			if raw[0] != '"' && bytes.ContainsAny(raw, "\r\n") {
+				j.indented.add(line, "")
 			}
 			f.kinds.text.add(line, value)
 			f.observe(value, line, j.options.Decimal)
