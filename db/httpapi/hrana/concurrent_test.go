@@ -24,7 +24,7 @@ func TestConcurrent(t *testing.T) {
 				t.Errorf("the commit of an insert: %d %s", a.status, a.body)
 			}
 		}
-		s.pipeline(t, 3, continued(atStatement, "select 1")).expect(t, http.StatusOK, conflict)
+		s.pipeline(t, 3, continued(atStatement, "select 1", "rollback")).expect(t, http.StatusOK, conflict)
 		s.pipeline(t, 3, continued(atCommit, "commit")).expect(t, http.StatusOK, conflict)
 		s.expectRows(t, 3, 2)
 	})

@@ -21,7 +21,9 @@
 // log entry. Its results are the same as if the steps were executed singly.
 //
 // A stream token is valid for one request of the user who opened the stream, in its database. A stream without a request for
-// Options.StreamIdle ends, and its transaction is rolled back.
+// Options.StreamIdle ends, and its transaction is rolled back. Any node continues a stream whose transaction is lost,
+// and fails its statements until the client ends the transaction. A statement also fails if its request closes the
+// stream in the middle of a transaction.
 //
 // An error means that its request or step has changed nothing, unless its code is OUTCOME_UNKNOWN or RESPONSE_TOO_LARGE.
 //

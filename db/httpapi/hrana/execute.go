@@ -30,6 +30,8 @@ type run struct {
 	outcomes []outcome // of each step
 	// readOnly refuses the steps that write, if they are executed singly.
 	readOnly bool
+	// abandons is closing.abandons. final reports that the stream is closed after the last step.
+	abandons, final bool
 	// undone is set after an atomic request or a COMMIT has failed. For the client, the transaction is open until it sends
 	// ROLLBACK.
 	undone bool
@@ -62,6 +64,13 @@ func (r *run) execute(ctx context.Context) error {
 		if s.condition != nil && !s.condition.holds(r.outcomes, r.autocommit()) {
 			continue
 		}
+		answered, err := r.answerLost(i)
+		if err != nil {
+			return err
+		}
+		if answered {
+			continue
+		}
 		if r.inherited && sqltext.First(s.sql).Is("begin") {
 			r.endUndone() // the client has seen the error, and repeats the transaction without a ROLLBACK
 		}
@@ -86,7 +95,7 @@ func (r *run) execute(ctx context.Context) error {
 }
 
 // autocommit reports whether no transaction is open for the client.
-func (r *run) autocommit() bool { return !r.undone && r.stream.conn.Transaction() == driver.TxNone }
+func (r *run) autocommit() bool { return !r.undone && !r.stream.inTransaction() }
 
 // setUndone records that the failure of a step has ended the transaction. If its outcome is unknown, no later request may
 // report that it was rolled back.
@@ -103,6 +112,9 @@ func (r *run) single(ctx context.Context, i int) error {
 	if s.failure == nil {
 		s.failure = checkSingle(s.sql)
 	}
+	if s.failure == nil {
+		s.failure = r.checkClosing(i)
+	}
 	if s.failure != nil {
 		return r.fail(i, s.failure)
 	}
@@ -115,6 +127,7 @@ func (r *run) single(ctx context.Context, i int) error {
 	}
 	if r.stream.conn.Transaction() == driver.TxNone {
 		r.stream.nesting = sqltext.Nesting{}
+		r.stream.begun, r.stream.readOnly = sqltext.First(s.sql).Is("begin"), isReadOnlyBegin(s.sql)
 	}
 	if r.key != "" && !r.stream.resumed && r.stream.nesting.Commits(s.sql) { // a repeated request would commit again
 		return r.fail(i, &failure{Code: codeInput, Message: "with an Idempotency-Key, a transaction that ends in the same request must be " +
@@ -161,7 +174,10 @@ func (r *run) commit(ctx context.Context, i int) error {
 	if err := r.stream.commitOnce(ctx); err != nil {
 		// In SQLite, a transaction stays open after its COMMIT has failed. Here it may have been rolled back.
 		failed := failureOf(err)
-		if begun && conn.Transaction() == driver.TxNone {
+		switch ended := begun && conn.Transaction() == driver.TxNone; {
+		case r.stream.lost != nil && failed.Code != codeUnknown, ended && r.stream.resumed && failed.isLoss():
+			r.stream.loss = lossEnded
+		case ended:
 			r.setUndone(failed)
 		}
 		return r.fail(i, failed)

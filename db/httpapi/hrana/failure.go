@@ -51,6 +51,7 @@ const (
 	codeNoStatement    = "SQL_PARSE_ERROR"
 	codeManyStatements = "SQL_MANY_STATEMENTS"
 	codeInput          = "SQL_INPUT_ERROR"
+	codeBusy           = "SQLITE_BUSY"
 	codeRange          = "SQLITE_RANGE"
 	codeTooLarge       = "SQLITE_TOOBIG"
 	codeNoDatabase     = "NAMESPACE_NOT_FOUND"
@@ -62,10 +63,10 @@ const (
 
 // classCodes contains the codes for classes of errors that have no result code of SQLite.
 var classCodes = map[driver.Class]string{
-	driver.ClassSQL: "SQLITE_ERROR", driver.ClassBusy: "SQLITE_BUSY", driver.ClassNoQuorum: "NO_QUORUM",
+	driver.ClassSQL: "SQLITE_ERROR", driver.ClassBusy: codeBusy, driver.ClassNoQuorum: "NO_QUORUM",
 	driver.ClassStale: "STALE", driver.ClassGone: "GONE", driver.ClassTooLarge: codeTooLarge,
 	driver.ClassDenied: "SQLITE_AUTH", driver.ClassDiskFull: "SQLITE_FULL", driver.ClassCancelled: "SQLITE_INTERRUPT",
-	driver.ClassShuttingDown: "SHUTTING_DOWN", driver.ClassProtocol: codeInput, driver.ClassSession: "SQLITE_BUSY",
+	driver.ClassShuttingDown: "SHUTTING_DOWN", driver.ClassProtocol: codeInput, driver.ClassSession: codeBusy,
 	driver.ClassNoDatabase: codeNoDatabase,
 }
 
@@ -122,7 +123,7 @@ func unknown(cause string) *refusal {
 
 // cancelled returns the refusal of requests whose context has ended.
 func cancelled(err error, o outline) *refusal {
-	if o.mayChange(false) {
+	if o.mayChange(false, false) {
 		return unknown(err.Error())
 	}
 	return &refusal{status: http.StatusRequestTimeout, code: "CANCELLED", message: err.Error()}

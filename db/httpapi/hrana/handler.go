@@ -12,7 +12,6 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
@@ -133,7 +132,7 @@ func (h *handler) streamOf(w http.ResponseWriter, r *http.Request, body content,
 		return nil, failed
 	}
 	var s *stream
-	state, hasState := strings.CutPrefix(*token, statePrefix)
+	loss, state, hasState := cutState(*token)
 	if *token == "" || hasState {
 		if failed = h.streams.admit(h.User(r), body.outline()); failed == nil {
 			// Only the first statement of a session can move to a new database with the same name.
@@ -143,14 +142,14 @@ func (h *handler) streamOf(w http.ResponseWriter, r *http.Request, body content,
 			s, failed = h.open(r)
 		}
 	} else {
-		s, failed = h.resume(w, r, *token, encoded, body.outline())
+		s, failed = h.resume(w, r, *token, encoded, body)
 	}
 	if s == nil {
 		return nil, failed
 	}
-	s.expanded = expanded
+	s.expanded, s.provisional = expanded, level != driver.LevelLinearizable && level != driver.LevelStrong
 	if hasState {
-		s.continued = true
+		s.continued, s.loss = true, loss
 		if failed = restore(s.conn, state); failed != nil {
 			h.streams.end(s)
 			return nil, failed
@@ -183,13 +182,18 @@ func (h *handler) open(r *http.Request) (*stream, *refusal) {
 //
 // If the token is not valid any more, the request may be a repeated one. If it only commits and the stream is gone, it gets
 // a new stream, on which COMMIT returns the result of the first request. The outcome of other changes is unknown.
-func (h *handler) resume(w http.ResponseWriter, r *http.Request, text string, body []byte, o outline) (s *stream, failed *refusal) {
+// A request that cannot have changed anything continues its transaction as a lost one.
+func (h *handler) resume(
+	w http.ResponseWriter, r *http.Request, text string, encoded []byte, body content,
+) (s *stream, failed *refusal) {
+	o := body.outline()
+	_, isConsole := body.(*sessionBody) // it keeps the cause of the refusal, and then reports the loss itself
 	b, signed, ok := h.streams.signer.decode(text)
 	switch {
 	case !ok, b.node == h.Node && !signed && b.process == h.streams.signer.process:
 		return nil, notFound()
 	case b.node != h.Node:
-		failed = h.forward(w, r, b.node, body)
+		failed = h.forward(w, r, b.node, encoded)
 	case signed:
 		h.streams.awaitCursor(r.Context(), b)
 		s, failed = h.streams.acquire(b, h.User(r), h.Database(r), o.onlyCommits())
@@ -197,19 +201,43 @@ func (h *handler) resume(w http.ResponseWriter, r *http.Request, text string, bo
 		failed = gone()
 	}
 	switch {
-	case failed == nil, !failed.spent:
-		return s, failed
-	case failed.gone && b.inTransaction() && o.onlyCommits():
-		if s, failed = h.open(r); failed != nil {
+	case failed == nil:
+		return s, nil
+	case failed.spent && failed.gone && b.inTransaction() && o.onlyCommits():
+		if s, failed = h.reopen(r, b.traits); failed != nil {
 			return nil, unknown(failed.message)
 		}
 		s.resumed, s.lost = true, &b.commit
 		return s, nil
-	case o.mayChange(b.inTransaction()):
+	case failed.spent && o.mayChange(b.inTransaction(), b.traits.has(traitBegun)):
 		return nil, unknown(failed.message)
+	case failed.gone && b.traits.has(traitTransaction) && !isConsole:
+		if failed = h.streams.admit(h.User(r), o); failed != nil {
+			return nil, failed
+		}
+		if s, failed = h.reopen(r, b.traits); failed == nil {
+			s.loss = lossUnreported
+		}
+		return s, failed
+	case failed.spent:
+		failed.message += "; this request has changed nothing: open a new stream, and repeat a transaction that you " +
+			"have not committed"
 	}
-	failed.message += "; this request has changed nothing: open a new stream, and repeat a transaction that you have not committed"
 	return nil, failed
+}
+
+// reopen returns a new stream with the pragmas of one that is gone.
+func (h *handler) reopen(r *http.Request, t traits) (*stream, *refusal) {
+	s, failed := h.open(r)
+	if failed != nil {
+		return nil, failed
+	}
+	if err := s.conn.SetState(t.state()); err != nil {
+		h.streams.end(s)
+		return nil, invalid(err)
+	}
+	s.continued = t.has(traitTransaction)
+	return s, nil
 }
 
 // receive reads the body of a request and decodes it within the limits.

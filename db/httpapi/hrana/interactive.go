@@ -92,9 +92,8 @@ func (b *sessionBody) execute(c *cursor) error {
 	steps := s.steps(&batch{Steps: []step{{Stmt: b.Stmt}}})
 	sql := steps[0].sql
 	if c.readsFrom = 1; b.Lost {
-		return continueLost(c, sql)
-	}
-	if sqltext.IsSelect(sql) || b.ReadOnly && sqltext.First(sql).Is("with") {
+		s.loss, s.provisional = lossUnreported, false // only ROLLBACK and COMMIT end it
+	} else if sqltext.IsSelect(sql) || b.ReadOnly && sqltext.First(sql).Is("with") {
 		if err := announceRead(c); err != nil {
 			return err
 		}
@@ -104,7 +103,12 @@ func (b *sessionBody) execute(c *cursor) error {
 	if err := c.execute(&run{stream: s, out: c, steps: steps, readOnly: readOnly}); err != nil {
 		return err
 	}
-	reportSession(c, s.conn.Transaction())
+	transaction := s.conn.Transaction()
+	if s.loss.pending() {
+		transaction = driver.TxFailed
+	}
+	s.loss = noLoss // the client keeps it
+	reportSession(c, transaction)
 	return nil
 }
 
@@ -122,29 +126,12 @@ func announceRead(c *cursor) error {
 	return http.NewResponseController(c.out).Flush()
 }
 
-// continueLost answers a statement of a transaction whose stream is gone. ROLLBACK ends it, and so does COMMIT, which fails.
-func continueLost(c *cursor, sql string) error {
-	out, transaction := &run{out: c, outcomes: make([]outcome, 1)}, driver.TxNone
-	var err error
-	switch sqltext.ParseControl(sql) {
-	case sqltext.Rollback:
-		err = out.empty(0, 1)
-	case sqltext.Commit:
-		err = out.fail(0, &failure{Code: codeLostTransaction, Message: "There is no transaction to commit any more."})
-	default:
-		transaction = driver.TxFailed
-		err = out.fail(0, &failure{Code: codeLostTransaction, Message: "This statement was not executed. Run ROLLBACK to continue."})
-	}
-	reportSession(c, transaction)
-	return err
-}
-
 // reportSession adds the line with the state of the session.
 func reportSession(c *cursor, transaction driver.TxState) {
 	conn := c.stream.conn
 	c.lines = fmt.Appendf(c.lines, `{"type":"session","transaction":%q`, transactionNames[transaction])
 	if c.stream.lost == nil { // otherwise only the client has the values
-		c.lines = fmt.Appendf(c.lines, `,"state":%q,"database_id":"%d"`, stateToken(conn), conn.DatabaseID())
+		c.lines = fmt.Appendf(c.lines, `,"state":%q,"database_id":"%d"`, c.stream.stateToken(), conn.DatabaseID())
 	}
 	c.lines = append(c.lines, '}', '\n')
 }

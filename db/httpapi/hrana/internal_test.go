@@ -92,7 +92,7 @@ func FuzzDecode(f *testing.F) {
 		var p pipelineBody
 		if decode(body, &p) == nil {
 			o := p.outline()
-			if o.onlyCommits() && !o.mayChange(true) || o.mayChange(true) && !o.mayChange(false) {
+			if o.onlyCommits() && !o.mayChange(true, true) || o.mayChange(true, true) && !o.mayChange(false, false) {
 				t.Errorf("the effects of %s contradict each other", body)
 			}
 			o.index()

@@ -2,6 +2,7 @@ package hrana
 
 import (
 	"iter"
+	"maps"
 	"slices"
 
 	"github.com/rsqld/rsqld/db/driver"
@@ -17,14 +18,17 @@ const unknownText = ""
 // sql returns the texts that the requests may execute or describe, in their order.
 func (o outline) sql() iter.Seq[string] {
 	return func(yield func(string) bool) {
-		o.resolve(func(_ *request, sql string, _ bool) bool { return yield(sql) })
+		o.resolve(nil, func(_ *request, sql string, _ bool) bool { return yield(sql) })
 	}
 }
 
 // statements returns the statements that the requests may execute, in their order.
-func (o outline) statements() iter.Seq[string] {
+func (o outline) statements() iter.Seq[string] { return o.statementsWith(nil) }
+
+// statementsWith returns the statements of requests on a stream that has stored some texts.
+func (o outline) statementsWith(earlier map[int32]string) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		o.resolve(func(q *request, sql string, known bool) bool {
+		o.resolve(earlier, func(q *request, sql string, known bool) bool {
 			if q.Type == "describe" {
 				return true
 			}
@@ -39,9 +43,10 @@ func (o outline) statements() iter.Seq[string] {
 }
 
 // resolve calls visit for each text of the requests until it returns false. known is false if an earlier HTTP request has
-// stored the text.
-func (o outline) resolve(visit func(q *request, sql string, known bool) bool) {
+// stored the text, and it is not among the earlier ones.
+func (o outline) resolve(earlier map[int32]string, visit func(q *request, sql string, known bool) bool) {
 	stored := make(map[int32]string)
+	maps.Copy(stored, earlier)
 	for i := range o {
 		q := &o[i]
 		if q.Type == "store_sql" {
@@ -99,13 +104,14 @@ func (o outline) onlyCommits() (commits bool) {
 	})
 }
 
-// mayChange reports whether the requests may change the database for good. within reports that they begin in a transaction.
-func (o outline) mayChange(within bool) bool {
+// mayChange reports whether the requests may change the database for good. within reports that they begin in a
+// transaction, and begun that BEGIN has begun it.
+func (o outline) mayChange(within, begun bool) bool {
 	for statement := range o.statements() {
 		control := sqltext.ParseControl(statement)
 		savepoint, _, _ := sqltext.ParseSavepoint(statement)
 		switch {
-		case statement == unknownText, control == sqltext.Commit, savepoint.Verb == sqltext.ReleaseSavepoint:
+		case statement == unknownText, control == sqltext.Commit, savepoint.Verb == sqltext.ReleaseSavepoint && !begun:
 			return true
 		case sqltext.IsSelect(statement), beginsTransaction(statement):
 		case !within && control != sqltext.Rollback:
@@ -132,9 +138,12 @@ func (o outline) writesAfterLocal(level driver.Level) bool {
 	return false
 }
 
+// closes reports whether the requests close their stream.
+func (o outline) closes() bool { return len(o) > 0 && o[len(o)-1].Type == "close" }
+
 // mayLeaveState reports whether the requests may leave a new stream with state that keeps it open.
 func (o outline) mayLeaveState() bool {
-	if len(o) > 0 && o[len(o)-1].Type == "close" {
+	if o.closes() {
 		return false
 	}
 	for statement := range o.statements() {

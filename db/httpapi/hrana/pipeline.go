@@ -23,6 +23,9 @@ type pipeline struct {
 	response []byte
 	// messages is the size in bytes that long messages of errors may have in the response.
 	messages int
+	closing  closing
+	// final is set during the last request that executes statements before the stream is closed.
+	final bool
 }
 
 // servePipeline serves POST /v2/pipeline and /v3/pipeline.
@@ -39,7 +42,7 @@ func (h *handler) servePipeline(w http.ResponseWriter, r *http.Request) {
 	}()
 	p := h.newPipeline(r, s)
 	p.response = append(p.response, '[')
-	closed := false
+	p.closing = closingOf(s, body.outline())
 	for i := range body.Requests {
 		if i > 0 {
 			p.response = append(p.response, ',')
@@ -49,11 +52,10 @@ func (h *handler) servePipeline(w http.ResponseWriter, r *http.Request) {
 			h.refuse(w, r, cancelled(err, body.outline()))
 			return
 		}
-		closed = body.Requests[i].Type == "close"
 	}
 	setIndex(w.Header(), s.conn.Index())
 	token, keeps, lost := "", false, func() {}
-	if !closed {
+	if !body.outline().closes() {
 		token, keeps = h.streams.next(s, true)
 	}
 	if keeps {
@@ -123,6 +125,7 @@ func send(w http.ResponseWriter, parts ...[]byte) error {
 func (p *pipeline) serve(ctx context.Context, i int, q *request) (err error) {
 	var failed *failure
 	start := len(p.response)
+	p.final = q == p.closing.last
 	p.response = append(p.response, `{"type":"ok","response":{"type":"`...)
 	p.response = append(p.response, q.Type...)
 	p.response = append(p.response, '"')
@@ -140,7 +143,8 @@ func (p *pipeline) serve(ctx context.Context, i int, q *request) (err error) {
 	case "close_sql":
 		p.stream.forget(*q.SQLID)
 	case "get_autocommit":
-		p.response = fmt.Appendf(p.response, `,"is_autocommit":%t`, p.stream.conn.Transaction() == driver.TxNone)
+		autocommit := p.stream.conn.Transaction() == driver.TxNone && !p.stream.loss.pending()
+		p.response = fmt.Appendf(p.response, `,"is_autocommit":%t`, autocommit)
 	}
 	p.response = append(p.response, "}}"...)
 	if failed != nil {
@@ -152,7 +156,7 @@ func (p *pipeline) serve(ctx context.Context, i int, q *request) (err error) {
 
 // run executes steps with the output out.
 func (p *pipeline) run(ctx context.Context, i int, steps []runStep, out output) error {
-	r := &run{stream: p.stream, out: out, steps: steps}
+	r := &run{stream: p.stream, out: out, steps: steps, abandons: p.closing.abandons, final: p.final}
 	if p.key != "" {
 		r.key = fmt.Sprintf("%s/%d", p.key, i)
 	}
@@ -209,8 +213,16 @@ func (p *pipeline) describe(ctx context.Context, t text) *failure {
 	if failed != nil {
 		return failed
 	}
-	if err := p.stream.catchUp(ctx); err != nil {
-		return failureOf(err)
+	switch control := sqltext.ParseControl(sql); {
+	case control == sqltext.Rollback, control.Begins(): // they end a lost transaction, also without a quorum
+	case p.stream.loss.pending():
+		// libsql closes its stream with COMMIT. If that fails here already, the ROLLBACK after it finds the stream.
+		p.stream.loss = lossReported
+		return p.stream.lossFailure()
+	default:
+		if err := p.stream.catchUp(ctx); err != nil {
+			return failureOf(err)
+		}
 	}
 	d, err := p.stream.conn.Describe(ctx, sql)
 	if err != nil {

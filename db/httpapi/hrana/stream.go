@@ -54,6 +54,11 @@ type stream struct {
 	resumed bool
 	// nesting follows the open transaction.
 	nesting sqltext.Nesting
+	// begun reports that BEGIN has begun the open transaction, and readOnly that it cannot write.
+	begun, readOnly bool
+	loss            loss
+	// provisional reports that, at the level of the request, only the end of a transaction confirms its results.
+	provisional bool
 	// lost is the commit of another stream whose result a repeated request needs, or nil.
 	lost *driver.CommitID
 	// lone is the commit of the last request if it did nothing else. Otherwise it is nil.
@@ -61,7 +66,7 @@ type stream struct {
 
 	// The fields below belong to streams. id is zero until the stream has a token.
 	id   uint64
-	turn uint64
+	turn uint32
 	busy bool
 	idle *time.Timer
 	// commit is that of the newest token.

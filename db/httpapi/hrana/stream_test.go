@@ -43,12 +43,13 @@ func TestStreamTokens(t *testing.T) {
 			"another user":                 s.pipeline(t, 1, continued(first, "select 1"), "Authorization", "bob"),
 			"another user at another node": s.pipeline(t, 2, continued(first, "select 1"), "Authorization", "bob"),
 			"forged":                       s.pipeline(t, 1, continued(forged, "select 1"), "Authorization", "ann"),
-			"unknown node":                 s.pipeline(t, 2, continued("Z"+first[1:], "select 1"), "Authorization", "ann"),
 		} {
 			if request.status != http.StatusNotFound || !strings.Contains(request.body, "STREAM_NOT_FOUND") {
 				t.Errorf("%s: %d %s", name, request.status, request.body)
 			}
 		}
+		// An unknown node.
+		s.pipeline(t, 2, continued("Z"+first[1:], "select 1"), "Authorization", "ann").expect(t, http.StatusOK, mustRollBack)
 		second := tokenOf(t, s.pipeline(t, 2, `{"baton":"`+first+`","requests":[{"type":"execute","stmt":{"sql":"insert into t values(2)"}}]}`, "Authorization", "ann"))
 		// A used stream token.
 		s.pipeline(t, 3, continued(first, "commit"), "Authorization", "ann").expect(t, http.StatusNotFound, "")
@@ -61,7 +62,7 @@ func TestStreamTokens(t *testing.T) {
 		lost := tokenOf(t, s.pipeline(t, 1, beginBody, "Authorization", "ann"))
 		s.http[0].Close()
 		// A node that cannot be reached.
-		s.pipeline(t, 2, continued(lost, "select 1"), "Authorization", "ann").expect(t, http.StatusBadGateway, "STREAM_UNREACHABLE")
+		s.pipeline(t, 2, continued(lost, "select 1"), "Authorization", "ann").expect(t, http.StatusOK, mustRollBack)
 	})
 }
 
@@ -154,16 +155,19 @@ func TestRepeatedCommitForms(t *testing.T) {
 	}
 }
 
-// A retry at any node continues the stream. When its state is gone, the client does not get that of a new one.
+// A retry at any node continues the stream. When its state is gone, it keeps its pragmas.
 func TestStateAfterRepeatedCommit(t *testing.T) {
 	withStreamIdle(t, 3, time.Minute, func(t *testing.T, s *servers) {
 		s.pipeline(t, 1, executeBody("create table t(a)"))
-		commit := continued(tokenOf(t, s.pipeline(t, 1, beginBody)), "commit")
+		begin := strings.Replace(beginBody, "[", `[{"type":"sequence","sql":"pragma foreign_keys=off"},`, 1)
+		commit := continued(tokenOf(t, s.pipeline(t, 1, begin)), "commit")
 		commit = strings.Replace(commit, `,{"type":"close"}`, "", 1)
 		first := anyTokenOf(t, s.pipeline(t, 1, commit))
 		s.pipeline(t, 2, commit).expect(t, http.StatusOK, first)
 		<-time.After(2 * time.Minute)
-		s.pipeline(t, 1, commit).expect(t, http.StatusOK, `"baton":null,"base_url":null,"results":[{"type":"ok"`)
+		late := s.pipeline(t, 1, commit)
+		late.expect(t, http.StatusOK, `"results":[{"type":"ok"`)
+		s.pipeline(t, 3, continued(anyTokenOf(t, late), "pragma foreign_keys")).expect(t, http.StatusOK, `"value":"0"`)
 	})
 }
 
@@ -196,7 +200,7 @@ func TestLostAnswer(t *testing.T) {
 		for _, body := range sent {
 			s.pipeline(t, 2, body).expect(t, http.StatusInternalServerError, "OUTCOME_UNKNOWN")
 		}
-		s.pipeline(t, 2, continued(open, insert)).expect(t, http.StatusBadGateway, "this request has changed nothing")
+		s.pipeline(t, 2, continued(open, insert)).expect(t, http.StatusOK, mustRollBack)
 	})
 }
 
@@ -208,7 +212,7 @@ func TestIdleStream(t *testing.T) {
 		// This write waits for the end of the transaction.
 		s.pipeline(t, 1, executeBody("insert into t values(7)", "select group_concat(a) from t")).
 			expect(t, http.StatusOK, `"value":"7"`)
-		s.pipeline(t, 1, continued(token, "commit")).expect(t, http.StatusGone, "STREAM_EXPIRED")
+		s.pipeline(t, 1, continued(token, "commit")).expect(t, http.StatusOK, wasLost)
 	})
 }
 

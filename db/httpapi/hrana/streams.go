@@ -24,7 +24,7 @@ type streams struct {
 	open  map[uint64]*stream
 	users map[string]int // number of open streams
 	// ended contains the stream tokens with which expired streams would have continued, and order their ids, the oldest first.
-	ended map[uint64]uint64
+	ended map[uint64]uint32
 	order []uint64
 	// committed contains the state tokens with which lone commits were answered, for as long as a stream would wait.
 	committed map[userCommit]string
@@ -41,7 +41,7 @@ type userCommit struct {
 func newStreams(node uint64, idle time.Duration) *streams {
 	return &streams{
 		node: node, idle: idle, expired: func(*stream) {}, signer: newSigner(), open: make(map[uint64]*stream),
-		users: make(map[string]int), ended: make(map[uint64]uint64), committed: make(map[userCommit]string),
+		users: make(map[string]int), ended: make(map[uint64]uint32), committed: make(map[userCommit]string),
 	}
 }
 
@@ -99,17 +99,23 @@ func (l *streams) wakeDrain() {
 func (l *streams) next(s *stream, settled bool) (token string, keeps bool) {
 	switch {
 	case s.lost != nil:
-		return l.tokenAfter(userCommit{s.user, *s.lost}), false
+		if token = l.tokenAfter(userCommit{s.user, *s.lost}); token == "" && s.continued {
+			token = s.stateToken()
+		}
+		return token, false
 	case settled && !s.hasState():
-		token = stateToken(s.conn)
+		token = s.stateToken()
 		if s.lone != nil {
 			l.keepToken(userCommit{s.user, s.commit}, token)
 		}
 		return token, false
 	}
-	var commit driver.CommitID
+	b := streamToken{node: l.node}
+	if settled {
+		b.traits = traitsOf(s)
+	}
 	if settled && s.conn.Transaction() != driver.TxNone {
-		commit = s.conn.NextCommit()
+		b.commit = s.conn.NextCommit()
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -120,8 +126,9 @@ func (l *streams) next(s *stream, settled bool) (token string, keeps bool) {
 		l.users[s.user]++
 	}
 	s.turn++
-	s.commit, s.sending = commit, make(chan struct{})
-	return l.signer.encode(streamToken{node: l.node, stream: s.id, turn: s.turn, commit: commit}), true
+	s.commit, s.sending = b.commit, make(chan struct{})
+	b.stream, b.turn = s.id, s.turn
+	return l.signer.encode(b), true
 }
 
 // keepToken stores the token in the answer to a commit, so that a client which loses the answer keeps its pragmas.
@@ -188,7 +195,7 @@ func (l *streams) acquire(b streamToken, user, database string, onlyCommits bool
 	s := l.open[b.stream]
 	switch turn, expired := l.ended[b.stream]; {
 	case expired && turn == b.turn:
-		return nil, &refusal{status: http.StatusGone, code: "STREAM_EXPIRED", message: fmt.Sprintf(
+		return nil, &refusal{gone: true, status: http.StatusGone, code: "STREAM_EXPIRED", message: fmt.Sprintf(
 			"the stream has expired after %v without a request; its open transaction was rolled back: open a new stream and repeat the transaction, after its pragmas", l.idle)}
 	case s == nil:
 		return nil, gone()
@@ -250,7 +257,7 @@ func (s *stream) endSending() {
 }
 
 // expire closes a stream unless it has received another request.
-func (l *streams) expire(s *stream, turn uint64) {
+func (l *streams) expire(s *stream, turn uint32) {
 	l.mu.Lock()
 	expired := !s.busy && s.turn == turn && l.open[s.id] == s
 	if expired {

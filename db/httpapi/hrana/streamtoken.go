@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
+	"strings"
 
 	"github.com/rsqld/rsqld/db/driver"
 )
@@ -16,7 +17,8 @@ import (
 //	0–7    node that has the stream
 //	8–15   process: a random number that changes with each start of the node
 //	16–23  number of the stream
-//	24–31  turn: the number of requests that the stream has had
+//	24–27  traits
+//	28–31  turn: the number of requests that the stream has had
 //	32–55  session and number of the commit that ends the open transaction; zero if none is known to be open
 //	56–63  id of the database of this commit; missing if it is zero, which keeps the form that all versions can forward
 //	last   16 bytes of the HMAC-SHA256 of the bytes before, with a key that only this process knows
@@ -24,8 +26,10 @@ import (
 // Other nodes need no key: they send the request to the node that the stream token names, which checks it. If that node has
 // stopped, any node can find the result of the commit. The cluster permits this only to the user of the session.
 type streamToken struct {
-	node, process, stream, turn uint64
-	commit                      driver.CommitID
+	node, process, stream uint64
+	traits                traits
+	turn                  uint32
+	commit                driver.CommitID
 }
 
 // inTransaction reports whether the next request of the stream is known to begin in a transaction.
@@ -35,14 +39,29 @@ func (b streamToken) inTransaction() bool { return b.commit.Seq != 0 }
 // Any node accepts it at any time, and no session waits for the next request. Some clients never close such streams.
 const statePrefix = "state."
 
+// statePrefixes contains the prefix of such a token for each state of a lost transaction.
+var statePrefixes = [...]string{
+	noLoss: statePrefix, lossUnreported: "lost.", lossReported: "failed.", lossEnded: "ended.",
+}
+
 const (
 	tokenContent = 56 // without the id of a database
 	databaseSize = 8
 	macSize      = 16
 )
 
-func stateToken(conn *driver.Conn) string {
-	return statePrefix + base64.RawURLEncoding.EncodeToString(conn.State())
+func (s *stream) stateToken() string {
+	return statePrefixes[s.loss] + base64.RawURLEncoding.EncodeToString(s.conn.State())
+}
+
+// cutState splits a token that contains the state of a session. ok is false for other tokens.
+func cutState(token string) (l loss, state string, ok bool) {
+	for i, prefix := range statePrefixes {
+		if state, ok := strings.CutPrefix(token, prefix); ok {
+			return loss(i), state, true
+		}
+	}
+	return noLoss, "", false
 }
 
 // restore gives a session the state in a stream token, without its prefix.
@@ -78,7 +97,7 @@ func (s *signer) mac(content []byte) []byte {
 
 func (s *signer) encode(b streamToken) string {
 	content := make([]byte, 0, tokenContent+databaseSize+macSize)
-	for _, number := range []uint64{b.node, s.process, b.stream, b.turn} {
+	for _, number := range []uint64{b.node, s.process, b.stream, uint64(b.traits)<<32 | uint64(b.turn)} {
 		content = binary.BigEndian.AppendUint64(content, number)
 	}
 	content = binary.BigEndian.AppendUint64(append(content, b.commit.Session[:]...), b.commit.Seq)
@@ -99,7 +118,8 @@ func (s *signer) decode(text string) (b streamToken, signed, ok bool) {
 	b.node = binary.BigEndian.Uint64(decoded)
 	b.process = binary.BigEndian.Uint64(decoded[8:])
 	b.stream = binary.BigEndian.Uint64(decoded[16:])
-	b.turn = binary.BigEndian.Uint64(decoded[24:])
+	b.traits = traits(binary.BigEndian.Uint32(decoded[24:]))
+	b.turn = binary.BigEndian.Uint32(decoded[28:])
 	b.commit = driver.CommitID{Session: [16]byte(decoded[32:]), Seq: binary.BigEndian.Uint64(decoded[48:])}
 	if size > tokenContent {
 		b.commit.Database = binary.BigEndian.Uint64(decoded[tokenContent:])

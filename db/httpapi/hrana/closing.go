@@ -1,0 +1,53 @@
+package hrana
+
+import (
+	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/sqltext"
+)
+
+// Some clients close their stream together with a statement, although the program is in a transaction. That rolls the
+// transaction back, and its next statements would commit alone on a new stream. Clients ignore the result of "close",
+// so the statement itself must fail.
+
+// closing describes what the end of a stream means for the statements of its last pipeline.
+type closing struct {
+	// abandons reports that the pipeline does not end a transaction that an earlier one has begun, and that may write.
+	abandons bool
+	// last is the last request that executes statements, or nil if the stream stays open.
+	last *request
+}
+
+func closingOf(s *stream, o outline) (c closing) {
+	if !o.closes() {
+		return c
+	}
+	for i, q := range o {
+		if q.Type == "execute" || q.Type == "batch" || q.Type == "sequence" {
+			c.last = &o[i]
+		}
+	}
+	if s.conn.Transaction() == driver.TxNone || s.readOnly {
+		return c
+	}
+	for statement := range o.statementsWith(s.sql) {
+		if sqltext.ParseControl(statement) == sqltext.Rollback || s.nesting.Commits(statement) {
+			return c
+		}
+	}
+	c.abandons = true
+	return c
+}
+
+// checkClosing returns the error of a step whose success would make the client continue a transaction that has ended.
+func (r *run) checkClosing(i int) *failure {
+	switch {
+	case r.abandons:
+		return &failure{Code: codeInput, Message: "the client closes its stream with this statement, so the " +
+			"transaction is rolled back: prepare the statements of a transaction after its BEGIN, and turn off a " +
+			"cache of statements (in TypeORM with statementCacheSize: 0)"}
+	case r.final && i == len(r.steps)-1 && r.autocommit() && beginsTransaction(r.steps[i].sql):
+		return &failure{Code: codeInput, Message: "the client closes its stream with this statement, so the " +
+			"transaction would end at once, and its statements would commit singly: use transaction() or batch()"}
+	}
+	return nil
+}

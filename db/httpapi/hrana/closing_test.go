@@ -1,0 +1,52 @@
+package hrana_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// A statement fails only if its client could take a transaction for open that the request has rolled back.
+func TestClosedTransaction(t *testing.T) {
+	const insert = "insert into t values(1)"
+	withServers(t, 1, func(t *testing.T, s *servers) {
+		s.pipeline(t, 1, executeBody("create table t(a)"))
+		for _, test := range []struct {
+			earlier, last  string
+			failures, rows int
+		}{
+			{"begin", insert, 1, 0},
+			{"begin;" + insert, "select 1;" + insert, 2, 0},
+			{"begin;savepoint s", insert + ";release s", 2, 0},
+			{"savepoint s", insert + ";rollback to s", 2, 0},
+			{"select 1", "begin", 1, 0},
+			{"select 1", "savepoint s", 1, 0},
+			{"begin", insert + ";commit;begin immediate", 1, 1},
+			{"begin", insert + ";commit", 0, 1},
+			{"begin", insert + ";rollback", 0, 0},
+			{"savepoint s", insert + ";release s", 0, 1},
+			{"select 1", "begin;" + insert + ";savepoint s", 0, 0},
+			{"begin transaction readonly", "select 1", 0, 0},
+		} {
+			for _, form := range []string{"execute", "batch", "sequence", "stored"} {
+				first, last := fmt.Sprintf(requestForms["sequence"], "delete from t;"+test.earlier), ""
+				for id, sql := range strings.Split(test.last, ";") {
+					if form == "stored" {
+						first += fmt.Sprintf(`,{"type":"store_sql","sql_id":%d,"sql":%q}`, id, sql)
+						last += fmt.Sprintf(`{"type":"execute","stmt":{"sql_id":%d}},`, id)
+					} else {
+						last += fmt.Sprintf(requestForms[form], sql) + ","
+					}
+				}
+				token := anyTokenOf(t, s.pipeline(t, 1, `{"requests":[`+first+`]}`))
+				last += `{"type":"get_autocommit"},{"type":"close"}`
+				a := s.pipeline(t, 1, `{"baton":"`+token+`","requests":[`+last+`]}`)
+				if strings.Count(a.body, `"message"`) != test.failures ||
+					strings.Count(a.body, "closes its stream") != test.failures {
+					t.Errorf("%+v by %s: %s", test, form, a.body)
+				}
+				s.expectRows(t, 1, test.rows)
+			}
+		}
+	})
+}

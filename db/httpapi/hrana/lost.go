@@ -1,0 +1,80 @@
+package hrana
+
+import (
+	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/sqltext"
+)
+
+// A transaction is lost if its stream expires or its node stops. Many clients have one stream for the life of their
+// process, and cannot continue after a status other than 200. So any node continues the stream with its pragmas, and
+// fails its statements until the client ends the transaction. The stream token carries this state.
+
+// loss is the state of a lost transaction.
+type loss byte
+
+const (
+	noLoss loss = iota
+	// lossUnreported means that the client still takes the transaction for open.
+	lossUnreported
+	// lossReported means that a statement has failed. A BEGIN is then the client's next attempt.
+	lossReported
+	// lossEnded means that COMMIT has failed. Some clients send ROLLBACK next, and others continue without it.
+	lossEnded
+)
+
+// pending reports whether the client has yet to end the transaction.
+func (l loss) pending() bool { return l == lossUnreported || l == lossReported }
+
+// inTransaction reports whether a transaction is open for the client.
+func (s *stream) inTransaction() bool {
+	return s.conn.Transaction() != driver.TxNone || s.undone || s.loss.pending()
+}
+
+// answerLost answers a step that belongs to a lost transaction. Other steps are left to the caller.
+func (r *run) answerLost(i int) (answered bool, err error) {
+	s, sql := r.stream, r.steps[i].sql
+	if s.loss == noLoss || s.lone != nil && s.lone.done { // a repeated COMMIT has the result of the first
+		return false, nil
+	}
+	control := sqltext.NoControl
+	if checkSingle(sql) == nil {
+		control = sqltext.ParseControl(sql)
+	}
+	switch {
+	case control == sqltext.Rollback && s.loss == lossUnreported && s.provisional:
+		s.loss = noLoss // its success would confirm what the transaction has read
+	case control == sqltext.Rollback:
+		s.loss = noLoss
+		return true, r.empty(i, i+1)
+	case control == sqltext.Commit:
+		s.loss = lossEnded
+	case s.loss == lossEnded && sqltext.IsSelect(sql): // some clients add one to each request
+		return false, nil
+	case s.loss == lossEnded, s.loss == lossReported && sqltext.First(sql).Is("begin"):
+		s.loss = noLoss
+		return false, nil
+	default:
+		s.loss = lossReported
+	}
+	return true, r.fail(i, s.lossFailure())
+}
+
+// lossFailure returns the error of a statement in a lost transaction. Its code is one for which programs retry.
+func (s *stream) lossFailure() *failure {
+	const cause = "the transaction was lost, because its stream was idle for too long, or its node has stopped or " +
+		"cannot be reached; "
+	switch {
+	case s.interactive && s.loss.pending(): // the console adds the cause
+		return &failure{Code: codeLostTransaction, Message: "This statement was not executed. Run ROLLBACK to continue."}
+	case s.interactive:
+		return &failure{Code: codeLostTransaction, Message: "There is no transaction to commit any more."}
+	case s.loss.pending():
+		return &failure{Code: codeBusy, Message: cause + "must roll back, and retry it unless you have sent its COMMIT"}
+	}
+	return &failure{Code: codeBusy, Message: cause + "retry it, unless you have sent its COMMIT before"}
+}
+
+// isLoss reports whether a COMMIT has failed because the cluster has lost its transaction.
+func (f *failure) isLoss() bool {
+	return f.Code == "NO_QUORUM" || f.Code == "SHUTTING_DOWN" || f.Code == codeBusy && f.Extended == ""
+}
