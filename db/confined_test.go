@@ -49,7 +49,7 @@ func TestTransactionTimeOfBoundUsers(t *testing.T) {
 		mustControl(t, root, "set", "sql.transaction_time=1s")
 		mustControl(t, root, "database", "create", "shop")
 		ann, shop := bound("ann", "default"), bound("shop", "shop")
-		mustControl(t, root, "set", "sql.long_jobs.default=off", "sql.long_jobs.shop=off")
+		mustControl(t, root, "set", "sql.long_jobs=off")
 		check("an unbound user", root, "")
 		check("a user of default", ann, "sql.long_jobs.default")
 		check("a user of shop", shop, "sql.long_jobs.shop")

@@ -17,14 +17,18 @@ const (
 	// FirstVersion is the format that every program executes.
 	FirstVersion = 1
 	// Version is the newest format.
-	Version = 4
+	Version = 5
 )
 
 // LeastVersion returns the lowest format that has all fields of a command. A leader writes this one, so that earlier programs
 // can execute all commands that do not need a later one. Format 2 adds SessionValues.legacy_alter_table, Transaction.chain and
 // databases. Format 3 adds ResetDatabase, unfinished databases and SetPredecessors. Format 4 adds Verdict, Failure,
-// Rehearsed, the keys of random numbers, SessionValues.switches and SessionValues.defer_foreign_keys.
+// Rehearsed, the keys of random numbers, SessionValues.switches and SessionValues.defer_foreign_keys. Format 5 adds
+// FinishDatabase.settings.
 func LeastVersion(c *commandpb.Command) uint32 {
+	if len(c.GetFinishDatabase().GetSettings()) > 0 {
+		return 5
+	}
 	if c.GetVerdict() != nil || c.GetFailure() != nil || c.GetRehearsed() != nil || hasKey(c) ||
 		c.GetSessionValues().GetDeferForeignKeys() ||
 		c.GetSessionValues().GetSwitches() != 0 || len(c.GetScript().GetReservations()) > 0 {

@@ -72,7 +72,8 @@ func check(c *commandpb.Command) error {
 	case *commandpb.Command_DropDatabase:
 		return checkDatabaseName(body.DropDatabase.GetName())
 	case *commandpb.Command_FinishDatabase:
-		return checkSettings(map[string]string{body.FinishDatabase.GetName(): body.FinishDatabase.GetForeignKeys()})
+		f := body.FinishDatabase
+		return cmp.Or(checkSettings(map[string]string{f.GetName(): f.GetForeignKeys()}), checkSettings(f.GetSettings()))
 	case *commandpb.Command_SetPredecessors:
 		return checkPredecessors(body.SetPredecessors.GetCertificates())
 	case *commandpb.Command_LimitDatabase:

@@ -226,6 +226,11 @@ func CheckDatabaseName(name string) error { return model.CheckDatabaseName(name)
 // SettingsOf returns the names of all settings that a database can have.
 func SettingsOf(database string) (names []string) { return model.SettingsOf(database) }
 
+// CopySettings returns the settings that the database from has among values, under the name of the database to.
+func CopySettings(values map[string]string, from, to string) map[string]string {
+	return model.CopySettings(values, from, to)
+}
+
 // ForeignKeysSetting returns the name of the setting that overrides SettingForeignKeys in a database.
 func ForeignKeysSetting(database string) string { return model.ForeignKeysSetting(database) }
 

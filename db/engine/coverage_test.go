@@ -43,7 +43,7 @@ var covered = map[string]struct {
 	"the largest rowid":                     {fails, []string{`insert into t\w*\((id|rowid).*9223372036854775807`, `using fts5.*rowid.*9223372036854775807`, `using rtree.*9223372036854775807`, `update .*9223372036854775807`}},
 	"deferred foreign keys":                 {fails, []string{`defer_foreign_keys`, `insert into later`}},
 	"deferred foreign keys that are mended": {works, []string{`pragma defer_foreign_keys ?= ?(1|on)`}},
-	"unchecked foreign keys":                {refuses, []string{`pragma defer_foreign_keys=1; insert[^;]*; pragma defer_foreign_keys ?= ?(0|off)`, `pragma ignore_check_constraints`}},
+	"unchecked foreign keys":                {refuses, []string{`pragma defer_foreign_keys=1; insert[^;]*; pragma defer_foreign_keys ?= ?checked`, `pragma ignore_check_constraints`}},
 	"the switch of the session":             {works, []string{`pragma foreign_keys=off; .*pragma foreign_keys=on`, `pragma foreign_keys=off; .*drop table`}},
 	"statistics":                            {works, []string{`^analyze\b`, `analyze \w+`}},
 	"statistics that are undone":            {fails, []string{`analyze; insert`}},

@@ -107,7 +107,7 @@ func TestConfigurationOutlivesRestart(t *testing.T) {
 // it; what precedes it is applied, and applying goes on once the program can.
 func TestEntriesThatStop(t *testing.T) {
 	t.Parallel()
-	future := []byte{8, 5} // version 5
+	future := []byte{8, 6} // version 6
 	tests := []struct {
 		name  string
 		entry raft.Entry
@@ -115,7 +115,7 @@ func TestEntriesThatStop(t *testing.T) {
 	}{
 		{"gap", raft.Entry{ID: raft.EntryID{Term: 3, Index: 9}, Kind: raft.EntryNoop}, "entry 3/9 cannot be applied: the next index is 2"},
 		{"kind", raft.Entry{ID: raft.EntryID{Term: 3, Index: 2}, Kind: 77}, "upgrade this node"},
-		{"version", raft.Entry{ID: raft.EntryID{Term: 3, Index: 2}, Data: future}, "the command has version 5, but this node knows versions up to 4"},
+		{"version", raft.Entry{ID: raft.EntryID{Term: 3, Index: 2}, Data: future}, "the command has version 6, but this node knows versions up to 5"},
 		{"garbage", raft.Entry{ID: raft.EntryID{Term: 3, Index: 2}, Data: []byte("garbage")}, "malformed command"},
 		{"configuration", raft.Entry{ID: raft.EntryID{Term: 3, Index: 2}, Kind: raft.EntryConfiguration, Data: []byte("x")}, "not a configuration"},
 	}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"strings"
@@ -20,7 +21,7 @@ func (e *Engine) ChangedSettings() map[string]string {
 	return changed
 }
 
-// ConcurrentTransactions reports whether the setting sql.transactions is concurrent.
+// ConcurrentTransactions reports whether the setting sql.transactions is concurrent in this database.
 func (e *Engine) ConcurrentTransactions() bool {
 	return e.State().Limits.ConcurrentTransactions
 }
@@ -52,6 +53,7 @@ func (e *Engine) DecodeSessionValues(m *sqlpb.SessionValues) SessionValues {
 	v := model.DecodeSessionValues(m, e.NewSessionValues())
 	// After a return to an earlier version, Admit would refuse all writes of the session.
 	v.DeferForeignKeys = v.DeferForeignKeys && model.LastingDeferral.In(e.Execution())
+	v.Switches &= model.KnownSwitches(e.Execution())
 	if v.Switches != 0 && !model.SessionSwitches.In(e.Execution()) {
 		// That version ignores the pragmas of the other switches. The stand-ins notice this.
 		v.Switches &= sqlite.RecursionOn | sqlite.RecursionOff
@@ -110,7 +112,8 @@ func (s *Set) HasSeveral() bool { return len(s.catalog.Load().All) > 1 }
 // Confines reports whether the limits of time bind the users who are bound to a database without any exception. That is
 // the default before execution version 5, where all other databases wait for their writes.
 func (s *Set) Confines(database string) bool {
-	setting := s.root.State().DatabaseSettings[model.SettingLongJobs+"."+database]
+	root := s.root.State()
+	setting := cmp.Or(root.DatabaseSettings[model.SettingLongJobs+"."+database], root.Settings[model.SettingLongJobs])
 	return s.HasSeveral() && (setting == "off" || setting == "" && !model.RehearsedWrites.In(s.root.Execution()))
 }
 

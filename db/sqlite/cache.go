@@ -22,8 +22,12 @@ func (c *Conn) compiledFlags() uint64 {
 	if c.db == 0 {
 		return 0
 	}
-	const compiled = lib.SQLITE_ForeignKeys | lib.SQLITE_DeferFKs | lib.SQLITE_RecTriggers
-	return *c.lib.Flags.of(c.db)&compiled | uint64(c.switches&LikeBlobs)<<32
+	const compiled = lib.SQLITE_ForeignKeys | lib.SQLITE_DeferFKs | lib.SQLITE_RecTriggers | lib.SQLITE_DqsDML
+	flags := *c.lib.Flags.of(c.db) & compiled
+	if c.like.blobs {
+		flags |= uint64(LikeBlobs) << 32
+	}
+	return flags
 }
 
 // A cache contains the reusable prepared statements of a connection. A statement in use keeps its map entry, so that

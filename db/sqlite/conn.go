@@ -32,6 +32,7 @@ type Conn struct {
 	hooks      hooks
 	isolation  isolation
 	like       like
+	defaults   Defaults
 	// switches are those of SetSwitches. lacksLocalTime reports that NoLocalTime has caused the next error.
 	switches       Switches
 	lacksLocalTime bool
@@ -133,6 +134,7 @@ func (c *Conn) open(path string, o Options) error {
 			return err
 		}
 	}
+	c.TrustSearch(!o.NoStoredSearch)
 	if err := c.installRandom(); err != nil {
 		return err
 	}

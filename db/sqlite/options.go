@@ -44,6 +44,8 @@ type Options struct {
 	NoVectors bool
 	// NoSeries omits generate_series().
 	NoSeries bool
+	// NoStoredSearch opens the connection without TrustSearch.
+	NoStoredSearch bool
 	// Unicode defines the classes and cases of characters for REGEXP.
 	Unicode ucd.Edition
 	// LikeRanges lets a search for a prefix use an index under LikeBlobs too.

@@ -19,7 +19,20 @@ const (
 	NoLocalTime
 	// RequestedKeys records that the session has turned foreign keys on itself. It has no effect on SQLite.
 	RequestedKeys
+	// SuspendedKeys records that the session has turned them off while they were on. It has no effect on SQLite.
+	SuspendedKeys
+	// NoLikeBlobs overrides Defaults.LikeBlobs.
+	NoLikeBlobs
 )
+
+// Defaults are behaviours that a database chooses for its sessions. The zero value is that of SQLite.
+type Defaults struct {
+	// LikeBlobs has the effect of that switch in sessions without NoLikeBlobs.
+	LikeBlobs bool
+	// NoQuotedStrings makes an unknown name in double quotes an error instead of a text, except in the definition of a
+	// table or an index.
+	NoQuotedStrings bool
+}
 
 const (
 	noLocalTime = "local time unavailable: the modifiers 'localtime' and 'utc' use UTC in rsqld, but this program " +
@@ -35,7 +48,20 @@ func (c *Conn) Switches() Switches { return c.switches }
 func (c *Conn) SetSwitches(s Switches, recursive bool) {
 	c.setFlag(lib.SQLITE_RecTriggers, s&RecursionOn != 0 || recursive && s&RecursionOff == 0)
 	c.switches, c.lacksLocalTime = s, false
-	if on := s&LikeBlobs != 0 && c.lib.isNewest(); on != c.like.blobs && c.db != 0 {
+	c.chooseLike()
+}
+
+// SetDefaults sets the defaults for newly prepared statements.
+func (c *Conn) SetDefaults(d Defaults) {
+	c.defaults = d
+	c.setFlag(lib.SQLITE_DqsDML, !d.NoQuotedStrings)
+	c.chooseLike()
+}
+
+// chooseLike decides whether LIKE and GLOB match blobs.
+func (c *Conn) chooseLike() {
+	wanted := c.switches&LikeBlobs != 0 || c.defaults.LikeBlobs && c.switches&NoLikeBlobs == 0
+	if on := wanted && c.lib.isNewest(); on != c.like.blobs && c.db != 0 {
 		c.like.allowRanges(!on)
 		c.like.blobs = on
 	}

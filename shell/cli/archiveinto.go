@@ -88,8 +88,8 @@ func (e *Environment) fillInto(
 		if err == nil && from.MaxBytes != 0 && from.MaxBytes < file.Size {
 			err = c.LimitDatabase(ctx, name, from.MaxBytes)
 		}
-		if value := from.Settings[engine.ForeignKeysSetting(from.Name)]; err == nil && value != "" {
-			_, err = c.Set(ctx, map[string]string{engine.ForeignKeysSetting(name): value})
+		if settings := engine.CopySettings(from.Settings, from.Name, name); err == nil && len(settings) > 0 {
+			_, err = c.Set(ctx, settings)
 		}
 		return err
 	})

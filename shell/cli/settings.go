@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/rsqld/rsqld/db/engine"
@@ -17,17 +18,28 @@ type clusterSetting struct {
 // perDatabase ends the name of a setting that each database has.
 const perDatabase = ".NAME"
 
-var clusterSettings = []clusterSetting{
+// withOverrides adds a row after each setting that a database can override.
+func withOverrides(settings []clusterSetting) (all []clusterSetting) {
+	for _, s := range settings {
+		all = append(all, s)
+		if slices.Contains(engine.SettingsOf(""), s.name+".") {
+			all = append(all, clusterSetting{s.name + perDatabase, s.name, s.values, "the same for one database"})
+		}
+	}
+	return all
+}
+
+var clusterSettings = withOverrides([]clusterSetting{
 	{engine.SettingForeignKeys, "on", "on, off", "whether new sessions enforce foreign keys"},
-	{engine.SettingForeignKeys + perDatabase, engine.SettingForeignKeys, "on, off", "the same for one database"},
 	{engine.SettingRecursiveTriggers, "off", "on, off", "whether a trigger can activate itself"},
+	{"sql.like_blobs", "off", "on, off", "whether LIKE and GLOB read a blob as text"},
+	{"sql.quoted_strings", "on", "on, off", "whether an unknown name in double quotes is a text instead of an error"},
+	{"sql.long_jobs", "on", "on, off", "whether users who are bound to a database may run long jobs"},
 	{engine.SettingTransactions, "exclusive", "exclusive, concurrent", "the kind of transaction that a plain BEGIN begins"},
 	{engine.SettingTransactionTime, "node", "node, 100ms or more",
 		"how long a write may hold the write lock if other writers wait; node uses --transaction-time"},
 	{engine.SettingReaderTimeout, "node", "node, 100ms or more",
 		"the maximum duration of a read; node uses --reader-timeout"},
-	{"sql.long_jobs" + perDatabase, "on", "on, off",
-		"whether the bound users of one database may run long jobs; off by default before execution version 5"},
 	{engine.SettingMaxRows, "10000000", "1 or more",
 		"rows that one log entry changes, including those of triggers, foreign keys and FTS5" + onlyIfSet},
 	{engine.SettingMaxSteps, "150000000", "1000 or more",
@@ -62,7 +74,7 @@ var clusterSettings = []clusterSetting{
 	{engine.SettingMaxDatabases, "1000", "0 to 10000", "the number of databases besides default"},
 	{engine.SettingDatabaseBytes, "off", "off, 1048576 or more",
 		"the size of each database that has no limit of its own, including default"},
-}
+})
 
 func printSettings(w io.Writer) {
 	fmt.Fprint(w, "\nsettings with their defaults, which an empty value restores:\n")

@@ -1547,8 +1547,9 @@ func (x *CreateDatabase) GetUnfinished() bool {
 type FinishDatabase struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`                                  // that of its creation
-	ForeignKeys   string                 `protobuf:"bytes,3,opt,name=foreign_keys,json=foreignKeys,proto3" json:"foreign_keys,omitempty"` // its setting sql.foreign_keys.NAME, or empty
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`                                                                                   // that of its creation
+	ForeignKeys   string                 `protobuf:"bytes,3,opt,name=foreign_keys,json=foreignKeys,proto3" json:"foreign_keys,omitempty"`                                                  // its setting sql.foreign_keys.NAME, or empty
+	Settings      map[string]string      `protobuf:"bytes,4,rep,name=settings,proto3" json:"settings,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // all its settings instead, from execution version 6 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1602,6 +1603,13 @@ func (x *FinishDatabase) GetForeignKeys() string {
 		return x.ForeignKeys
 	}
 	return ""
+}
+
+func (x *FinishDatabase) GetSettings() map[string]string {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
 }
 
 // DropDatabase deletes a named database, and the users that are bound to it.
@@ -3422,11 +3430,15 @@ const file_db_command_command_proto_rawDesc = "" +
 	"\tmax_bytes\x18\x02 \x01(\x03R\bmaxBytes\x12\x1e\n" +
 	"\n" +
 	"unfinished\x18\x03 \x01(\bR\n" +
-	"unfinished\"W\n" +
+	"unfinished\"\xe0\x01\n" +
 	"\x0eFinishDatabase\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12!\n" +
-	"\fforeign_keys\x18\x03 \x01(\tR\vforeignKeys\"2\n" +
+	"\fforeign_keys\x18\x03 \x01(\tR\vforeignKeys\x12J\n" +
+	"\bsettings\x18\x04 \x03(\v2..rsqld.command.v1.FinishDatabase.SettingsEntryR\bsettings\x1a;\n" +
+	"\rSettingsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"2\n" +
 	"\fDropDatabase\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"<\n" +
@@ -3580,7 +3592,7 @@ func file_db_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_db_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_db_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_db_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
 var file_db_command_command_proto_goTypes = []any{
 	(SetUser_Action)(0),         // 0: rsqld.command.v1.SetUser.Action
 	(StoredError_Kind)(0),       // 1: rsqld.command.v1.StoredError.Kind
@@ -3626,14 +3638,15 @@ var file_db_command_command_proto_goTypes = []any{
 	(*StoredError)(nil),         // 41: rsqld.command.v1.StoredError
 	(*StoredPosition)(nil),      // 42: rsqld.command.v1.StoredPosition
 	(*StoredDatabase)(nil),      // 43: rsqld.command.v1.StoredDatabase
-	nil,                         // 44: rsqld.command.v1.Bootstrap.SettingsEntry
-	nil,                         // 45: rsqld.command.v1.ChangeSettings.SettingsEntry
-	(*sqlpb.SessionValues)(nil), // 46: rsqld.sql.v1.SessionValues
-	(*sqlpb.Statement)(nil),     // 47: rsqld.sql.v1.Statement
-	(*sqlpb.Execution)(nil),     // 48: rsqld.sql.v1.Execution
+	nil,                         // 44: rsqld.command.v1.FinishDatabase.SettingsEntry
+	nil,                         // 45: rsqld.command.v1.Bootstrap.SettingsEntry
+	nil,                         // 46: rsqld.command.v1.ChangeSettings.SettingsEntry
+	(*sqlpb.SessionValues)(nil), // 47: rsqld.sql.v1.SessionValues
+	(*sqlpb.Statement)(nil),     // 48: rsqld.sql.v1.Statement
+	(*sqlpb.Execution)(nil),     // 49: rsqld.sql.v1.Execution
 }
 var file_db_command_command_proto_depIdxs = []int32{
-	46, // 0: rsqld.command.v1.Command.session_values:type_name -> rsqld.sql.v1.SessionValues
+	47, // 0: rsqld.command.v1.Command.session_values:type_name -> rsqld.sql.v1.SessionValues
 	5,  // 1: rsqld.command.v1.Command.budget:type_name -> rsqld.command.v1.Budget
 	6,  // 2: rsqld.command.v1.Command.rehearsed:type_name -> rsqld.command.v1.Rehearsed
 	3,  // 3: rsqld.command.v1.Command.script:type_name -> rsqld.command.v1.Script
@@ -3663,35 +3676,36 @@ var file_db_command_command_proto_depIdxs = []int32{
 	24, // 27: rsqld.command.v1.Command.set_predecessors:type_name -> rsqld.command.v1.SetPredecessors
 	10, // 28: rsqld.command.v1.Command.verdict:type_name -> rsqld.command.v1.Verdict
 	11, // 29: rsqld.command.v1.Command.failure:type_name -> rsqld.command.v1.Failure
-	47, // 30: rsqld.command.v1.Script.statements:type_name -> rsqld.sql.v1.Statement
+	48, // 30: rsqld.command.v1.Script.statements:type_name -> rsqld.sql.v1.Statement
 	4,  // 31: rsqld.command.v1.Script.reservations:type_name -> rsqld.command.v1.Reservation
 	8,  // 32: rsqld.command.v1.Transaction.steps:type_name -> rsqld.command.v1.Step
-	47, // 33: rsqld.command.v1.Step.statement:type_name -> rsqld.sql.v1.Statement
-	27, // 34: rsqld.command.v1.Bootstrap.member:type_name -> rsqld.command.v1.Member
-	44, // 35: rsqld.command.v1.Bootstrap.settings:type_name -> rsqld.command.v1.Bootstrap.SettingsEntry
-	28, // 36: rsqld.command.v1.Bootstrap.token:type_name -> rsqld.command.v1.MintToken
-	21, // 37: rsqld.command.v1.Bootstrap.authority:type_name -> rsqld.command.v1.Authority
-	48, // 38: rsqld.command.v1.Bootstrap.execution:type_name -> rsqld.sql.v1.Execution
-	21, // 39: rsqld.command.v1.TrustAuthority.authority:type_name -> rsqld.command.v1.Authority
-	45, // 40: rsqld.command.v1.ChangeSettings.settings:type_name -> rsqld.command.v1.ChangeSettings.SettingsEntry
-	27, // 41: rsqld.command.v1.UseToken.member:type_name -> rsqld.command.v1.Member
-	27, // 42: rsqld.command.v1.SetMember.member:type_name -> rsqld.command.v1.Member
-	0,  // 43: rsqld.command.v1.SetUser.action:type_name -> rsqld.command.v1.SetUser.Action
-	33, // 44: rsqld.command.v1.SetUser.user:type_name -> rsqld.command.v1.User
-	34, // 45: rsqld.command.v1.SetUser.token:type_name -> rsqld.command.v1.UserToken
-	27, // 46: rsqld.command.v1.Recover.survivor:type_name -> rsqld.command.v1.Member
-	48, // 47: rsqld.command.v1.SetExecution.execution:type_name -> rsqld.sql.v1.Execution
-	39, // 48: rsqld.command.v1.StoredResult.statements:type_name -> rsqld.command.v1.StoredStatement
-	41, // 49: rsqld.command.v1.StoredResult.error:type_name -> rsqld.command.v1.StoredError
-	46, // 50: rsqld.command.v1.StoredResult.session_values:type_name -> rsqld.sql.v1.SessionValues
-	40, // 51: rsqld.command.v1.StoredStatement.columns:type_name -> rsqld.command.v1.StoredColumn
-	1,  // 52: rsqld.command.v1.StoredError.kind:type_name -> rsqld.command.v1.StoredError.Kind
-	43, // 53: rsqld.command.v1.StoredPosition.databases:type_name -> rsqld.command.v1.StoredDatabase
-	54, // [54:54] is the sub-list for method output_type
-	54, // [54:54] is the sub-list for method input_type
-	54, // [54:54] is the sub-list for extension type_name
-	54, // [54:54] is the sub-list for extension extendee
-	0,  // [0:54] is the sub-list for field type_name
+	48, // 33: rsqld.command.v1.Step.statement:type_name -> rsqld.sql.v1.Statement
+	44, // 34: rsqld.command.v1.FinishDatabase.settings:type_name -> rsqld.command.v1.FinishDatabase.SettingsEntry
+	27, // 35: rsqld.command.v1.Bootstrap.member:type_name -> rsqld.command.v1.Member
+	45, // 36: rsqld.command.v1.Bootstrap.settings:type_name -> rsqld.command.v1.Bootstrap.SettingsEntry
+	28, // 37: rsqld.command.v1.Bootstrap.token:type_name -> rsqld.command.v1.MintToken
+	21, // 38: rsqld.command.v1.Bootstrap.authority:type_name -> rsqld.command.v1.Authority
+	49, // 39: rsqld.command.v1.Bootstrap.execution:type_name -> rsqld.sql.v1.Execution
+	21, // 40: rsqld.command.v1.TrustAuthority.authority:type_name -> rsqld.command.v1.Authority
+	46, // 41: rsqld.command.v1.ChangeSettings.settings:type_name -> rsqld.command.v1.ChangeSettings.SettingsEntry
+	27, // 42: rsqld.command.v1.UseToken.member:type_name -> rsqld.command.v1.Member
+	27, // 43: rsqld.command.v1.SetMember.member:type_name -> rsqld.command.v1.Member
+	0,  // 44: rsqld.command.v1.SetUser.action:type_name -> rsqld.command.v1.SetUser.Action
+	33, // 45: rsqld.command.v1.SetUser.user:type_name -> rsqld.command.v1.User
+	34, // 46: rsqld.command.v1.SetUser.token:type_name -> rsqld.command.v1.UserToken
+	27, // 47: rsqld.command.v1.Recover.survivor:type_name -> rsqld.command.v1.Member
+	49, // 48: rsqld.command.v1.SetExecution.execution:type_name -> rsqld.sql.v1.Execution
+	39, // 49: rsqld.command.v1.StoredResult.statements:type_name -> rsqld.command.v1.StoredStatement
+	41, // 50: rsqld.command.v1.StoredResult.error:type_name -> rsqld.command.v1.StoredError
+	47, // 51: rsqld.command.v1.StoredResult.session_values:type_name -> rsqld.sql.v1.SessionValues
+	40, // 52: rsqld.command.v1.StoredStatement.columns:type_name -> rsqld.command.v1.StoredColumn
+	1,  // 53: rsqld.command.v1.StoredError.kind:type_name -> rsqld.command.v1.StoredError.Kind
+	43, // 54: rsqld.command.v1.StoredPosition.databases:type_name -> rsqld.command.v1.StoredDatabase
+	55, // [55:55] is the sub-list for method output_type
+	55, // [55:55] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_db_command_command_proto_init() }
@@ -3741,7 +3755,7 @@ func file_db_command_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_db_command_command_proto_rawDesc), len(file_db_command_command_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   44,
+			NumMessages:   45,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -116,8 +116,8 @@ func TestLostPragmas(t *testing.T) {
 		"drop after its end":        {[]string{keysOff, keysOn}, "drop table user", ""},
 		"drop after a use":          {[]string{keysOff + "create table new(a)"}, "drop table user", keysRemedy},
 		"drop after an ignored end": {[]string{keysOff, "begin;" + keysOn + ";commit"}, "drop table user", keysRemedy},
-		"drop with a self-reference": {[]string{keysOff, "delete from post", "create table __new_user(boss references user on delete cascade)",
-			"insert into __new_user values(1)"}, "drop table user", keysRemedy},
+		"drop with a new reference": {[]string{keysOff, "delete from post", "create table staff(boss references user on delete cascade)",
+			"insert into staff values(1)"}, "drop table user", keysRemedy},
 		"delete":                   {[]string{keysOff}, "/* all */ delete from user", keysRemedy},
 		"delete after with":        {[]string{keysOff}, "with a as (select 1) delete from user where id in a", keysRemedy},
 		"delete after the posts":   {[]string{keysOff}, "delete from post; delete from user", ""},
@@ -233,20 +233,22 @@ func TestPragmaLostLater(t *testing.T) {
 	})
 }
 
-// A node that has not seen the pragma refuses a rebuild. A batch with a key is checked too.
+// A rebuild keeps the referring rows at every node, although each statement has a stream of its own.
 func TestRebuildAtAnotherNode(t *testing.T) {
 	withServers(t, 2, func(t *testing.T, s *servers) {
-		executed := []string{blog, keysOff, "create table __new_user(id)"}
-		for _, text := range executed {
-			s.alone(t, 1, text)
-		}
-		const drop = "drop table if exists main.user"
-		for _, send := range forms {
-			for node := 1; node <= 2; node++ {
-				send(t, s, node, []string{drop}).expect(t, http.StatusOK, keysRemedy)
+		s.alone(t, 1, blog)
+		executed := []string{blog}
+		for node := 1; node <= 2; node++ {
+			rebuild := []string{"create table __new_user(id primary key)", "insert into __new_user select id from user",
+				"drop table if exists main.user", "alter table __new_user rename to user"}
+			s.alone(t, 1, keysOff)
+			for _, text := range rebuild {
+				s.alone(t, node, text)
 			}
+			executed = append(append(executed, keysOff), rebuild...)
 		}
-		for _, statement := range []string{drop, "delete from user"} {
+		// Other statements are still refused, also in a batch with a key.
+		for _, statement := range []string{"drop table user", "delete from user"} {
 			batch := `{"batch":` + chained(inTransaction([]string{statement})) + `}`
 			s.post(t, 1, "/v1/batch", batch, "Idempotency-Key", statement).expect(t, http.StatusOK, keysRemedy)
 		}
@@ -267,19 +269,21 @@ func TestPragmaExpires(t *testing.T) {
 	})
 }
 
-// A rebuild in one transaction is refused in each form, although no node has seen a pragma.
+// A rebuild in one transaction keeps the referring rows in each form, or fails whole if they lose their parents.
 func TestRebuildInTransaction(t *testing.T) {
 	t.Parallel()
 	withServers(t, 2, func(t *testing.T, s *servers) {
 		s.alone(t, 1, blog)
-		rebuild := []string{keysOff, "create table x(id integer primary key, name)",
-			"insert into x select id, upper(name) from user", "drop table user", "alter table x rename to user"}
+		executed := []string{blog}
 		for _, form := range []string{"atomic batch", "interactive transaction"} {
-			forms[form](t, s, 2, rebuild).expect(t, http.StatusOK, keysRemedy)
+			rebuild := []string{keysOff, "create table x(id integer primary key, name)",
+				"insert into x select id, upper(name) from user", "drop table user", "alter table x rename to user"}
+			forms[form](t, s, 2, rebuild[:4]).expect(t, http.StatusOK, "have lost their parents")
+			s.expectState(t, executed)
+			forms[form](t, s, 2, rebuild).expect(t, http.StatusOK, "")
+			executed = append(executed, rebuild...)
+			s.expectState(t, executed)
 		}
-		batch := `{"batch":` + chained(inTransaction(rebuild)) + `}`
-		s.post(t, 1, "/v1/batch", batch, "Idempotency-Key", "k").expect(t, http.StatusOK, keysRemedy)
-		s.expectState(t, []string{blog})
 	})
 }
 

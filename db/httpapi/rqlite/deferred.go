@@ -13,7 +13,7 @@ import (
 // therefore precedes each further statement. It fails the entry, and the statements are then executed one by one.
 
 // keyCheck is refused while foreign keys are violated. It makes SQLite compile its statements again, so it is sent only if needed.
-const keyCheck = "PRAGMA defer_foreign_keys=off"
+const keyCheck = "PRAGMA defer_foreign_keys=checked"
 
 // withKeyChecks returns the statements with a keyCheck between each two.
 func withKeyChecks(statements []driver.Statement) []driver.Statement {

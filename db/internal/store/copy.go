@@ -26,8 +26,8 @@ type Copier struct {
 	running sync.Map
 }
 
-// Copy creates the database name with the content and the setting of foreign keys that from has now, and returns its
-// id. This node is the leader.
+// Copy creates the database name with the content and the settings that from has now, and returns its id. This node is
+// the leader.
 func (cp *Copier) Copy(
 	ctx context.Context, term raft.Term, from engine.Database, name string, maxBytes int64,
 ) (engine.DatabaseID, *fault.Error) {
@@ -46,9 +46,14 @@ func (cp *Copier) Copy(
 	if failed != nil {
 		return 0, notCreated(ctx, name, failed)
 	}
-	foreignKeys := ss.first.engine.State().DatabaseSettings[model.ForeignKeysSetting(from.Name)]
-	_, failed = ss.takeName(ctx, term, name, &commandpb.Command{Body: &commandpb.Command_FinishDatabase{
-		FinishDatabase: &commandpb.FinishDatabase{Id: uint64(id), Name: name, ForeignKeys: foreignKeys}}})
+	finish := &commandpb.FinishDatabase{Id: uint64(id), Name: name}
+	if root := ss.first.engine.State(); model.SessionDefaults.In(root.Execution.Version) {
+		finish.Settings = model.CopySettings(root.DatabaseSettings, from.Name, name)
+	} else {
+		finish.ForeignKeys = root.DatabaseSettings[model.ForeignKeysSetting(from.Name)]
+	}
+	_, failed = ss.takeName(ctx, term, name,
+		&commandpb.Command{Body: &commandpb.Command_FinishDatabase{FinishDatabase: finish}})
 	return id, failed
 }
 

@@ -14,7 +14,7 @@ func TestArchiveInto(t *testing.T) {
 	o, store := operator{t}, "file://"+filepath.ToSlash(t.TempDir())
 	p := New(t, "n1", "--archive", store).Start()
 	o.at(p, "database", "create", "shop", "--max-size", "8MiB")
-	o.at(p, "set", "sql.foreign_keys.shop=off")
+	o.at(p, "set", "sql.foreign_keys.shop=off", "sql.recursive_triggers.shop=on")
 	o.at(p, "sql", "-c", "create table t(x); insert into t values (zeroblob(2000000))")
 	o.at(p, "sql", "--database", "shop", "-c", "create table t(x); insert into t values ('early')")
 	index := regexp.MustCompile(`entry (\d+)`).FindStringSubmatch(o.at(p, "archive", "snapshot"))[1]
@@ -26,7 +26,7 @@ func TestArchiveInto(t *testing.T) {
 	holds := func(database, want string) {
 		t.Helper()
 		const query = "select format('<%s %d>', group_concat(iif(length(x) < 9, x, length(x))), foreign_keys) " +
-			"from t, pragma_foreign_keys"
+			"from t, pragma_foreign_keys, pragma_recursive_triggers where recursive_triggers <> foreign_keys"
 		if out := o.at(p, "sql", "--database", database, "-c", query); !strings.Contains(out, want) {
 			t.Errorf("%s has %s, want %s", database, out, want)
 		}

@@ -9,6 +9,10 @@ type reason struct{ pkg, names, why string }
 var reasons = []reason{
 	{"db/sqlite", "Options.Unicode Options.LikeRanges Options.NoSeries Library.FingerprintWith",
 		"the execution version selects them, and only the binding may reach into SQLite"},
+	{"db/sqlite", "Options.NoStoredSearch Conn.TrustSearch SuspendedKeys NoLikeBlobs Defaults Conn.SetDefaults",
+		"the execution version, the settings and the session select them"},
+	{"db/command/commandpb", "FinishDatabase.Settings FinishDatabase.GetSettings", "a copy keeps its settings"},
+	{"db/engine", "CopySettings", "the program restores a database under another name"},
 	{"db/sqlite", "DescribeBuild", "the engine names the build if its results differ from the stored ones"},
 	{"db/engine", "Engine.VersionInUse", "the node needs the Unicode edition of its cluster"},
 	{"shell/repl", "Options.Connect Options.Members Shell.Connect Shell.Members",

@@ -45,12 +45,12 @@ pragma defer_foreign_keys=0; pragma defer_foreign_keys=on; pragma defer_foreign_
 --- from then on violations are immediate again
 pragma defer_foreign_keys=1; pragma defer_foreign_keys=0; insert into now_ values(64); insert into p values(64, 640)
 !!! FOREIGN KEY constraint failed (sqlite code 787)
---- turning it off would hide violations
-pragma defer_foreign_keys=1; insert into now_ values(65); pragma defer_foreign_keys=0
-!!! pragma defer_foreign_keys=0 while foreign keys are violated is not supported: SQLite would commit the violations; mend them first, or roll back
---- and in other words
-pragma defer_foreign_keys=1; insert into now_ values(65); pragma defer_foreign_keys=off
-!!! pragma defer_foreign_keys=off while foreign keys are violated is not supported: SQLite would commit the violations; mend them first, or roll back
+--- turning it off forgets violations, as in SQLite
+pragma defer_foreign_keys=1; insert into now_ values(65); pragma defer_foreign_keys=0; pragma foreign_keys=0; delete from now_ where rowid = last_insert_rowid(); select changes()
+>>> 1
+--- unless they are checked
+pragma defer_foreign_keys=1; insert into now_ values(65); pragma defer_foreign_keys=checked
+!!! pragma defer_foreign_keys=checked while foreign keys are violated is not supported: SQLite would commit the violations; mend them first, or roll back
 --- a cascade
 insert into chain values(1, null), (2, 1), (3, 2), (4, 3); delete from chain where id = 2; select count(*), total_changes() from chain
 >>> 1|7

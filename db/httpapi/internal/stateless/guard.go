@@ -12,7 +12,7 @@ import (
 // Guard finds the statements of a session that depend on a lost pragma.
 //
 // Such a statement changes rows or definitions that the pragma would have protected, and nothing in the database tells
-// it from one that is meant to. A table rebuild does show in the database, and the engine refuses it by itself.
+// it from one that is meant to. A table rebuild does show in the database, and the engine keeps its referring rows.
 type Guard struct {
 	Conn           *driver.Conn
 	Losses         *Losses
@@ -122,6 +122,10 @@ func (g Guard) checkDrop(ctx context.Context, table string) (Hazard, error) {
 	if err != nil || child == "" {
 		return Hazard{}, err
 	}
+	actedOn, err := g.explainActions(ctx, "DROP TABLE main."+sqltext.QuoteName(table), nil)
+	if isRebuild := len(actedOn) == 0; err != nil || isRebuild {
+		return Hazard{}, err
+	}
 	return Hazard{Effect: DropActs, Table: table, Kind: "table", Name: child}, nil
 }
 
@@ -160,9 +164,6 @@ func (g Guard) checkRename(ctx context.Context, table string) (Hazard, error) {
 
 // ActedOn returns the tables in which a statement may execute actions of foreign keys, if PRAGMA foreign_keys was lost
 // unused.
-//
-// SQLite compiles each action like a trigger without a name. So its program also shows those that REPLACE, an upsert or
-// a trigger causes.
 func (g Guard) ActedOn(ctx context.Context, statement string, args []any) (tables []string, err error) {
 	if !ChangesRows(statement) {
 		return nil, nil
@@ -173,6 +174,14 @@ func (g Guard) ActedOn(ctx context.Context, statement string, args []any) (table
 	if isLost, err := g.lacksKeysOff(ctx); !isLost || err != nil {
 		return nil, err
 	}
+	return g.explainActions(ctx, statement, args)
+}
+
+// explainActions returns the tables in which a statement may execute actions of foreign keys.
+//
+// SQLite compiles each action like a trigger without a name. So its program also shows those that REPLACE, an upsert or
+// a trigger causes.
+func (g Guard) explainActions(ctx context.Context, statement string, args []any) (tables []string, err error) {
 	program, err := queryTexts(ctx, g.Conn, "EXPLAIN "+sqltext.Skip(statement), args...)
 	if failed, is := errors.AsType[*driver.Error](err); is && (failed.Class == driver.ClassSQL || failed.Class == driver.ClassDenied) {
 		return nil, nil // the statement itself fails with this error, and reports the right position

@@ -11,19 +11,58 @@ import (
 // The name of a setting of one database is its kind, a dot, and the name of the database.
 // It is a row of _rsqld_settings like the others, and is deleted with its database.
 
-// SettingLongJobs is the kind of setting that exempts the bound users of a database from Set.Confines: on or off.
-// The default is on with the rule RehearsedWrites.
-const SettingLongJobs = "sql.long_jobs"
+// A sessionDefault is a setting of the cluster that a database can override.
+type sessionDefault struct {
+	kind string
+	// since is the rule with which a database can.
+	since Rule
+}
 
-// databaseSettingKinds are the kinds of settings of one database. All are on or off.
-var databaseSettingKinds = []string{SettingForeignKeys, SettingLongJobs}
+var sessionDefaults = []sessionDefault{
+	{SettingForeignKeys, databaseSettings},
+	{SettingLongJobs, databaseSettings},
+	{SettingTransactions, SessionDefaults},
+	{SettingRecursiveTriggers, SessionDefaults},
+	{SettingLikeBlobs, SessionDefaults},
+	{SettingQuotedStrings, SessionDefaults},
+}
 
-// SettingsOf returns the names of the settings that change how a database behaves.
+// defaultOfSetting returns the default that a setting of one database overrides.
+func defaultOfSetting(name string) (_ sessionDefault, ok bool) {
+	for _, d := range sessionDefaults {
+		if strings.HasPrefix(name, d.kind+".") {
+			return d, true
+		}
+	}
+	return sessionDefault{}, false
+}
+
+// SettingsOf returns the names of the settings that change how a database behaves, always in the same order.
 func SettingsOf(database string) (names []string) {
-	for _, kind := range databaseSettingKinds {
-		names = append(names, kind+"."+database)
+	for _, d := range sessionDefaults {
+		names = append(names, d.kind+"."+database)
 	}
 	return names
+}
+
+// CopySettings returns the settings that the database from has among values, under the name of the database to.
+func CopySettings(values map[string]string, from, to string) map[string]string {
+	copied := make(map[string]string)
+	for _, d := range sessionDefaults {
+		if value := values[d.kind+"."+from]; value != "" {
+			copied[d.kind+"."+to] = value
+		}
+	}
+	return copied
+}
+
+// SettingsIn returns s with the defaults of the sessions of a database. The values have passed CheckSettingChanges.
+func SettingsIn(database string, s Settings, ofCluster, ofDatabases map[string]string) Settings {
+	for _, d := range sessionDefaults {
+		value := cmp.Or(ofDatabases[d.kind+"."+database], ofCluster[d.kind], SettingDefaults[d.kind])
+		_ = s.parse(d.kind, value) // it is valid
+	}
+	return s
 }
 
 // ForeignKeysSetting returns the name of the setting that overrides SettingForeignKeys in a database.
@@ -73,7 +112,8 @@ func CheckSettingChanges(values map[string]string) error {
 			}
 			continue
 		}
-		if _, err := parseSwitch(cmp.Or(ofDatabases[name], "on")); err != nil {
+		d, _ := defaultOfSetting(name)
+		if err := new(Settings).parse(d.kind, cmp.Or(ofDatabases[name], SettingDefaults[d.kind])); err != nil {
 			return fmt.Errorf("setting %q: %w", name, err)
 		}
 	}

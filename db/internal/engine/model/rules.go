@@ -121,6 +121,15 @@ const (
 	RecordedOrigins Rule = 6
 	// generatedSeries: the function generate_series exists.
 	generatedSeries Rule = 6
+	// KeptReferences: the DROP TABLE of a rebuild runs without foreign keys instead of being refused, see
+	// policy/rebuild.go. To restore PRAGMA foreign_keys is no request for them, and a deferral ends as in SQLite.
+	KeptReferences Rule = 6
+	// SessionDefaults: each default of a session is a setting of the cluster and of a database, which copies keep.
+	SessionDefaults Rule = 6
+	// CopiedColumns: INSERT ... SELECT does not fill a column with its own name, see policy/quotedname.go.
+	CopiedColumns Rule = 6
+	// StoredSearch: views and triggers can use full-text search.
+	StoredSearch Rule = 6
 )
 
 // SettingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database
@@ -135,6 +144,9 @@ var SettingRules = map[string]Rule{
 	SettingDatabaseBytes:   NamedDatabases,
 	SettingVerifyInterval:  ScheduledVerification,
 	SettingRestoreKey:      Predecessors,
+	SettingLongJobs:        SessionDefaults,
+	SettingLikeBlobs:       SessionDefaults,
+	SettingQuotedStrings:   SessionDefaults,
 }
 
 // RuleOfSetting returns the rule that introduces a setting. isNew is false if all execution versions have it.
@@ -142,8 +154,8 @@ func RuleOfSetting(name string) (r Rule, isNew bool) {
 	if IsOriginSetting(name) {
 		return RecordedOrigins, true
 	}
-	if _, ok := DatabaseOfSetting(name); ok {
-		return databaseSettings, true
+	if d, ok := defaultOfSetting(name); ok {
+		return d.since, true
 	}
 	r, isNew = SettingRules[name]
 	return r, isNew
@@ -193,6 +205,9 @@ func CheckCommandRules(c *commandpb.Command, version uint32) error {
 	}
 	if (c.GetCreateDatabase().GetUnfinished() || c.GetFinishDatabase() != nil) && !UnfinishedDatabases.In(version) {
 		return UnfinishedDatabases.needs("the copy of a database", version)
+	}
+	if len(c.GetFinishDatabase().GetSettings()) > 0 && !SessionDefaults.In(version) {
+		return SessionDefaults.needs("the copy of a database with its settings", version)
 	}
 	if c.GetSetPredecessors() != nil && !Predecessors.In(version) {
 		return Predecessors.needs("to keep the tokens of another cluster", version)

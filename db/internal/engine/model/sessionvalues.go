@@ -20,13 +20,21 @@ type SessionValues struct {
 	// may be a single statement that uses the database.
 	DeferForeignKeys bool
 	// Switches are set by the pragmas recursive_triggers, like_blobs and local_time, also inside a transaction.
-	// One more follows PRAGMA foreign_keys.
+	// Two more follow PRAGMA foreign_keys.
 	Switches sqlite.Switches
 }
 
-// knownSwitches are those of the rule SessionSwitches.
-const knownSwitches = sqlite.RecursionOn | sqlite.RecursionOff | sqlite.LikeBlobs | sqlite.NoLocalTime |
-	sqlite.RequestedKeys
+// KnownSwitches returns the switches of an execution version with the rule SessionSwitches. It ignores others.
+func KnownSwitches(version uint32) sqlite.Switches {
+	known := sqlite.RecursionOn | sqlite.RecursionOff | sqlite.LikeBlobs | sqlite.NoLocalTime | sqlite.RequestedKeys
+	if KeptReferences.In(version) {
+		known |= sqlite.SuspendedKeys
+	}
+	if SessionDefaults.In(version) {
+		known |= sqlite.NoLikeBlobs
+	}
+	return known
+}
 
 // SwitchChange is the effect of a statement on the switches of its session.
 type SwitchChange struct{ Set, Clear sqlite.Switches }
@@ -37,9 +45,19 @@ func (c SwitchChange) Any() bool { return c != SwitchChange{} }
 // Apply returns the switches after the statement.
 func (c SwitchChange) Apply(s sqlite.Switches) sqlite.Switches { return s&^c.Clear | c.Set }
 
+// SwitchKeys returns the switches of a session after PRAGMA foreign_keys. Tools turn foreign keys off for one step, and
+// then restore the value that they had found. That is no request for foreign keys.
+func SwitchKeys(before SessionValues, c SwitchChange) sqlite.Switches {
+	if c.Set == sqlite.SuspendedKeys && !before.ForeignKeys || before.Switches&sqlite.SuspendedKeys != 0 {
+		return before.Switches
+	}
+	return c.Apply(before.Switches)
+}
+
 // SetPragmas gives a connection the values that pragmas set. No transaction of the session has run on it yet.
 func SetPragmas(conn *sqlite.Conn, v SessionValues, s *Settings) {
-	conn.SetSwitches(v.Switches, s.RecursiveTriggers)
+	conn.SetDefaults(s.Defaults)
+	conn.SetSwitches(v.Switches&KnownSwitches(s.Version), s.RecursiveTriggers)
 	conn.SetDeferForeignKeys(v.DeferForeignKeys)
 	conn.SetForeignKeys(v.ForeignKeys)
 	conn.SetLegacyAlterTable(v.LegacyAlterTable)
@@ -65,14 +83,14 @@ func DecodeSessionValues(m *sqlpb.SessionValues, fallback SessionValues) Session
 	return SessionValues{
 		m.ForeignKeys,
 		sqlite.Counters{LastInsertRowID: m.LastInsertRowid, Changes: m.Changes, TotalChanges: m.TotalChanges},
-		m.LegacyAlterTable, m.DeferForeignKeys, sqlite.Switches(m.Switches) & knownSwitches,
+		m.LegacyAlterTable, m.DeferForeignKeys, sqlite.Switches(m.Switches) & KnownSwitches(NewestVersion),
 	}
 }
 
 // After returns the values after a statement outside of a transaction.
 func (v SessionValues) After(p Piece) SessionValues {
 	if p.ForeignKeys != nil {
-		v.ForeignKeys, v.Switches = *p.ForeignKeys, p.KeySwitches.Apply(v.Switches)
+		v.ForeignKeys, v.Switches = *p.ForeignKeys, SwitchKeys(v, p.KeySwitches)
 	}
 	return v.AfterInTransaction(p)
 }

@@ -15,14 +15,19 @@ import (
 
 // Settings of the cluster. They are replicated in the table _rsqld_settings, set by Bootstrap and changed by
 // ChangeSettings. They affect the results of entries, so they cannot be set for a single node. A change applies to the
-// following entries.
+// following entries. A database can override the defaults of sessions, see SettingsOf.
 const (
 	// SettingForeignKeys determines whether new sessions enforce foreign keys: on (default) or off. PRAGMA foreign_keys
 	// changes this for a session. Enabling it does not check existing rows. PRAGMA foreign_key_check does this.
-	// A database can override it, see ForeignKeysSetting.
 	SettingForeignKeys = "sql.foreign_keys"
 	// SettingRecursiveTriggers is the default of PRAGMA recursive_triggers: on or off (default).
 	SettingRecursiveTriggers = "sql.recursive_triggers"
+	// SettingLikeBlobs is the default of PRAGMA like_blobs: on or off (default).
+	SettingLikeBlobs = "sql.like_blobs"
+	// SettingQuotedStrings determines whether a name in double quotes is a text if no column has it: on (default) or off.
+	SettingQuotedStrings = "sql.quoted_strings"
+	// SettingLongJobs exempts the users who are bound to a database from Set.Confines: on (default) or off.
+	SettingLongJobs = "sql.long_jobs"
 	// SettingMaxRows is the maximum number of rows that an entry changes, including changes by triggers and foreign
 	// keys. The default is 10,000,000. Like those of the next two settings, it does not apply to a long write.
 	SettingMaxRows = "sql.max_rows"
@@ -104,6 +109,7 @@ type Settings struct {
 
 	ForeignKeys       bool
 	RecursiveTriggers bool
+	Defaults          sqlite.Defaults
 	MaxRows           int64
 	MaxSteps          int64
 	MaxBytes          int64
@@ -140,6 +146,9 @@ type Settings struct {
 var SettingDefaults = map[string]string{
 	SettingForeignKeys:       "on",
 	SettingRecursiveTriggers: "off",
+	SettingLikeBlobs:         "off",
+	SettingQuotedStrings:     "on",
+	SettingLongJobs:          "on",
 	SettingMaxRows:           "10000000",
 	SettingMaxSteps:          "150000000",
 	SettingMaxBytes:          "4294967296",
@@ -223,6 +232,13 @@ func (s *Settings) parse(name, value string) (err error) {
 		s.ForeignKeys, err = parseSwitch(value)
 	case SettingRecursiveTriggers:
 		s.RecursiveTriggers, err = parseSwitch(value)
+	case SettingLikeBlobs:
+		s.Defaults.LikeBlobs, err = parseSwitch(value)
+	case SettingQuotedStrings:
+		_, err = parseSwitch(value)
+		s.Defaults.NoQuotedStrings = value == "off"
+	case SettingLongJobs: // no entry depends on it
+		_, err = parseSwitch(value)
 	case SettingMaxRows:
 		s.MaxRows, err = parseLimit(value, 1, unbounded)
 	case SettingMaxSteps:
@@ -361,6 +377,7 @@ func parseDurationOr(word, value string, least time.Duration) (time.Duration, er
 func (s Settings) Limit(conn *sqlite.Conn) {
 	conn.Limit(sqlite.LimitLength, int(s.MaxValue))
 	conn.Limit(sqlite.LimitVariableNumber, int(s.maxParameters))
+	conn.SetDefaults(s.Defaults)
 	conn.ClearCache() // cached statements were compiled with other limits
 }
 

@@ -45,6 +45,8 @@ type Analysis struct {
 	alteredTable, alteredIn string
 	// droppedTable is the name of the table of the main database that the statement drops, unless it is virtual.
 	droppedTable string
+	// Rebuilt is its folded name if the statement must run without foreign keys.
+	Rebuilt string
 	// createsIndex reports whether the statement creates an index.
 	createsIndex bool
 	// createsTrigger reports whether it creates a trigger without the word TEMP.
@@ -88,8 +90,8 @@ type Analysis struct {
 	violated bool
 	// BeganTransaction reports whether HoldSchema has begun a transaction for the statement.
 	BeganTransaction bool
-	// recursiveTriggers is the setting of the cluster.
-	recursiveTriggers bool
+	// recursiveTriggers and likeBlobs are the settings of the database.
+	recursiveTriggers, likeBlobs bool
 	// version is the execution version in use.
 	version uint32
 }

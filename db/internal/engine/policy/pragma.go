@@ -196,13 +196,17 @@ func (f *Analysis) checkPragma(a sqlite.Action) (refusal *model.PolicyError, ign
 	return f.checkForeignKeyPragma(name, a), model.IsInternal(a.Arg2)
 }
 
+// checked is a value of PRAGMA defer_foreign_keys that means off, but is refused instead of forgetting violations. The
+// rqlite API separates statements with it.
+const checked = "checked"
+
 // checkForeignKeyPragma checks and stores the argument of the PRAGMAs for foreign keys.
 func (f *Analysis) checkForeignKeyPragma(name string, a sqlite.Action) *model.PolicyError {
 	switch on := pragmaSwitch(a.Arg2); {
 	case !a.HasArg2:
 	case name == "foreign_keys":
 		f.ForeignKeys = &on
-	case name == "defer_foreign_keys" && !on && f.violated:
+	case name == "defer_foreign_keys" && !on && f.violated && (a.Arg2 == checked || !model.KeptReferences.In(f.version)):
 		return model.NotSupported("pragma defer_foreign_keys="+a.Arg2+" while foreign keys are violated",
 			"SQLite would commit the violations; mend them first, or roll back")
 	case name == "defer_foreign_keys":

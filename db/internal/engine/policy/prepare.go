@@ -24,6 +24,8 @@ type Preparer struct {
 	// PreparedBytes is the number of bytes of text that were passed to SQLite. Tests use it to check the cost of
 	// splitting a script.
 	PreparedBytes int
+	// NewTables contains the tables that the current entry has created. The writer maintains it.
+	NewTables NewTables
 	// definitions limits what is compiled, unless it is nil.
 	definitions *definitions
 	// restoreEstimate undoes the effect of compiling a CREATE INDEX, unless it is nil.
@@ -86,7 +88,7 @@ func (p *Preparer) prepare(text string) (stmt *sqlite.Stmt, rest string, err err
 	current := p.Settings()
 	p.Analysis = Analysis{
 		violated: violated != 0, recursiveTriggers: current.RecursiveTriggers, version: current.Version,
-		onReader: p.role == RoleReader, switches: p.Conn.Switches(),
+		onReader: p.role == RoleReader, switches: p.Conn.Switches(), likeBlobs: current.Defaults.LikeBlobs,
 	}
 	p.readsSchemaRowID = false
 	if p.role == RoleWriter && model.IsolatedStatements.In(current.Version) {
@@ -99,6 +101,9 @@ func (p *Preparer) prepare(text string) (stmt *sqlite.Stmt, rest string, err err
 		}
 	}
 	stmt, rest, err = p.prepareFirst(text)
+	if err == nil && p.Analysis.droppedTable != "" {
+		stmt, err = p.keepReferences(stmt)
+	}
 	if err == nil {
 		stmt, err = p.substitute(stmt, text[:len(text)-len(rest)])
 	}
@@ -146,7 +151,8 @@ func (p *Preparer) prepareFirst(text string) (stmt *sqlite.Stmt, rest string, er
 		return nil, "", model.NotSupported("a NUL byte in SQL",
 			"SQLite would read the text only up to it; give the value as an argument")
 	}
-	if p.definitions != nil && (rest != "" || !p.Conn.IsCached(statement)) {
+	isUnchecked := p.definitions != nil && (rest != "" || !p.Conn.IsCached(statement))
+	if isUnchecked {
 		if err := p.definitions.check(statement, p.Analysis.version); err != nil {
 			return nil, "", err
 		}
@@ -158,6 +164,12 @@ func (p *Preparer) prepareFirst(text string) (stmt *sqlite.Stmt, rest string, er
 		prepare = p.Conn.Cached
 	}
 	stmt, rest, err = prepare(statement)
+	if stmt != nil && isUnchecked {
+		if err := p.checkCopiedNames(statement); err != nil {
+			_ = stmt.Finalize() // it has not run, and must not reach the cache
+			return nil, "", err
+		}
+	}
 	return stmt, text[len(statement)-len(rest):], err
 }
 

@@ -10,13 +10,14 @@ import (
 // switchPragmas contains the switches that stand for the two values of a PRAGMA.
 var switchPragmas = map[string]struct{ on, off sqlite.Switches }{
 	"recursive_triggers": {sqlite.RecursionOn, sqlite.RecursionOff},
-	"like_blobs":         {on: sqlite.LikeBlobs},
+	"like_blobs":         {sqlite.LikeBlobs, sqlite.NoLikeBlobs},
 	"local_time":         {off: sqlite.NoLocalTime},
 }
 
 // checkSwitch notes the effect of a PRAGMA for a switch of the session, and reports whether SQLite must ignore it.
 func (f *Analysis) checkSwitch(name string, a sqlite.Action) (ignore bool) {
 	s, is := switchPragmas[name]
+	s.off &= model.KnownSwitches(f.version)
 	switch {
 	case !is || !model.SessionSwitches.In(f.version):
 		return false
@@ -27,18 +28,22 @@ func (f *Analysis) checkSwitch(name string, a sqlite.Action) (ignore bool) {
 	case name == "recursive_triggers": // SQLite knows its value
 		return false
 	default:
-		f.replacement = answers(strconv.FormatBool(f.switches&(s.on|s.off) == s.on)).query(name)
+		own := f.switches & (s.on | s.off)
+		on := own == s.on || own == 0 && name == "like_blobs" && f.likeBlobs
+		f.replacement = answers(strconv.FormatBool(on)).query(name)
 	}
 	return true
 }
 
-// KeySwitches returns the effect of PRAGMA foreign_keys on the switches of a session outside of a transaction.
+// KeySwitches returns the argument of model.SwitchKeys for a PRAGMA foreign_keys outside of a transaction.
 func (f *Analysis) KeySwitches() model.SwitchChange {
 	switch {
 	case f.ForeignKeys == nil || !model.GuardedRebuilds.In(f.version):
 		return model.SwitchChange{}
 	case *f.ForeignKeys:
 		return model.SwitchChange{Set: sqlite.RequestedKeys}
+	case model.KeptReferences.In(f.version):
+		return model.SwitchChange{Set: sqlite.SuspendedKeys}
 	}
 	return model.SwitchChange{Clear: sqlite.RequestedKeys}
 }

@@ -144,7 +144,7 @@ func (c *Catalog) checkVacant(name string) error {
 	return nil
 }
 
-// finishDatabase gives an unfinished database its name and its setting.
+// finishDatabase gives an unfinished database its name and its settings.
 func (t *Tables) finishDatabase(c *commandpb.FinishDatabase) error {
 	known := t.State.Databases()
 	if known.ByID[model.DatabaseID(c.Id)].Name != model.UnfinishedName(c.Name) {
@@ -153,12 +153,15 @@ func (t *Tables) finishDatabase(c *commandpb.FinishDatabase) error {
 	if err := known.checkVacant(c.Name); err != nil {
 		return err
 	}
+	settings := model.CopySettings(c.Settings, c.Name, c.Name)
 	if c.ForeignKeys != "" {
-		setting := map[string]string{model.ForeignKeysSetting(c.Name): c.ForeignKeys}
-		if err := model.CheckSettingChanges(setting); err != nil {
+		settings[model.ForeignKeysSetting(c.Name)] = c.ForeignKeys
+	}
+	if len(settings) > 0 {
+		if err := model.CheckSettingChanges(settings); err != nil {
 			return model.Refuse(err)
 		}
-		if err := t.storeSettings(setting); err != nil {
+		if err := t.storeSettings(settings); err != nil {
 			return err
 		}
 	}
@@ -237,8 +240,8 @@ func (s *State) checkSettingDatabases(values map[string]string) error {
 
 // limitsOf returns the settings that apply in a database. s is the state of default.
 func (s *State) limitsOf(id model.DatabaseID) model.Settings {
-	own := s.DatabaseSettings[model.ForeignKeysSetting(s.Databases().ByID[id].Name)]
-	limits := s.Limits
-	limits.ForeignKeys = cmp.Or(own, s.Settings[model.SettingForeignKeys]) == "on"
-	return limits
+	if len(s.DatabaseSettings) == 0 {
+		return s.Limits
+	}
+	return model.SettingsIn(s.Databases().ByID[id].Name, s.Limits, s.Settings, s.DatabaseSettings)
 }

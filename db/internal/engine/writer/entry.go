@@ -6,7 +6,6 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/policy"
-	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -63,7 +62,7 @@ func (w *Writer) judged(index raft.Index, c *commandpb.Command) (*model.Result, 
 
 // run executes a command. If it fails, endEntry must undo its changes.
 func (w *Writer) run(index raft.Index, c *commandpb.Command, b model.Budget) (*model.Result, error) {
-	w.left = connChanges{}
+	w.left, w.Preparer.NewTables = connChanges{}, nil
 	if c.GetScript() == nil { // a script opens the savepoint itself if it needs one
 		if err := w.openSavepoint(); err != nil {
 			return nil, err
@@ -207,10 +206,7 @@ func (w *Writer) CheckForeignKeys() error {
 		return err
 	}
 	if violated != 0 {
-		return &sqlite.Error{
-			Code: model.CodeForeignKey & 0xff, Extended: model.CodeForeignKey,
-			Message: "FOREIGN KEY constraint failed", Offset: -1,
-		}
+		return foreignKeyError("")
 	}
 	w.Conn.ClearDeferredFKs() // the sum of the counters is 0, but the counters may not be
 	return nil
@@ -229,7 +225,8 @@ func (w *Writer) unforeseenError(r *model.Result) error {
 
 // connChanges describes the changes of an entry to the state of the connection.
 type connChanges struct {
-	tables policy.NewTables
+	// orphans contains the number of orphans that each rebuilt table had, by its folded name.
+	orphans map[string]int64
 	// savepoint reports whether the savepoint of the entry was opened.
 	savepoint bool
 	// unprotected reports whether no savepoint can undo the entry.

@@ -19,7 +19,11 @@ func (w *Writer) execute(stmt *sqlite.Stmt, steps func() error) (changed int64, 
 		err = w.Preparer.CheckReferences(stmt)
 	}
 	if err == nil {
-		err = w.Preparer.CheckRebuild(stmt, w.left.tables)
+		err = w.Preparer.CheckRebuild(stmt)
+	}
+	rebuilt := w.Preparer.Analysis.Rebuilt
+	if err == nil && rebuilt != "" {
+		err = w.noteOrphans(rebuilt)
 	}
 	if err == nil {
 		w.shadows, err = w.Preparer.BeginShadowCheck(stmt)
@@ -27,8 +31,9 @@ func (w *Writer) execute(stmt *sqlite.Stmt, steps func() error) (changed int64, 
 	if err != nil {
 		return 0, err
 	}
-	if w.shadows != nil && w.Preparer.Analysis.CreatesVirtual {
-		// A key to a new shadow table could make the module report corruption before inspect refuses the key.
+	// SQLite may compile the DROP TABLE of a rebuild again. A key to a new shadow table could make the module report
+	// corruption before inspect refuses the key.
+	if rebuilt != "" || w.shadows != nil && w.Preparer.Analysis.CreatesVirtual {
 		defer w.Conn.SetForeignKeys(w.Conn.ForeignKeys())
 		w.Conn.SetForeignKeys(false)
 	}
@@ -44,7 +49,7 @@ func (w *Writer) execute(stmt *sqlite.Stmt, steps func() error) (changed int64, 
 	}
 	w.left.add(&w.Preparer.Analysis, err != nil || w.Conn.SchemaStamp() != schema)
 	if err == nil && w.Conn.SchemaStamp() != schema {
-		w.left.tables.Add(&w.Preparer.Analysis)
+		w.Preparer.NewTables.Add(&w.Preparer.Analysis)
 	}
 	w.schemaChanged = w.schemaChanged || w.left.schema
 	if err == nil {
@@ -132,8 +137,10 @@ func (w *Writer) inspect(stmt *sqlite.Stmt) error {
 			return err
 		}
 	}
-	if err := w.rebuild(); err != nil {
-		return err
+	for _, reindex := range w.rebuilds {
+		if err := w.runImplied(reindex, func(*sqlite.Stmt) {}); err != nil {
+			return err
+		}
 	}
 	if w.Follows(model.CheckedVectorIndexes) && stmt.IsExplain() == 0 {
 		if err := stmt.CheckCopiedVectors(); err != nil {
@@ -156,21 +163,20 @@ func (w *Writer) inspect(stmt *sqlite.Stmt) error {
 	return nil
 }
 
-// rebuild executes the result of PrepareAlteration, under the limits of a statement.
-func (w *Writer) rebuild() error {
-	for _, text := range w.rebuilds {
-		stmt, _, err := w.Conn.Prepare(text)
-		if err != nil {
-			return err
-		}
-		err = w.runMetered(stmt, func() error { return model.Drain(stmt, func() error { return nil }) })
-		_ = stmt.Finalize() // it returns the error of the last step
-		err = cmp.Or(w.meter.breach, w.State.Limits.Named(err))
-		if err != nil {
-			return err
-		}
+// runImplied executes a statement that one of the user has made necessary, under the same limits.
+func (w *Writer) runImplied(text string, row func(*sqlite.Stmt)) error {
+	stmt, _, err := w.Conn.Prepare(text)
+	if err != nil {
+		return err
 	}
-	return nil
+	err = w.runMetered(stmt, func() error {
+		return model.Drain(stmt, func() error {
+			row(stmt)
+			return nil
+		})
+	})
+	_ = stmt.Finalize() // it returns the error of the last step
+	return cmp.Or(w.meter.breach, w.State.Limits.Named(err))
 }
 
 // checkKeptVectors checks the copied vectors of a statement that has failed with err, because a trigger can copy rows

@@ -11,6 +11,9 @@ const resetSchema = "PRAGMA writable_schema=RESET; SELECT 1 FROM sqlite_schema L
 // readStrictly reads the schema without the tolerance of model.ReadSchema.
 func (w *Writer) readStrictly() error {
 	defer model.Suspend(w.Conn).Resume()
+	// A CHECK cannot search, and earlier execution versions could not read a table that tries to.
+	w.Conn.TrustSearch(false)
+	defer w.Conn.TrustSearch(w.Follows(model.StoredSearch))
 	return w.Conn.Exec(resetSchema)
 }
 

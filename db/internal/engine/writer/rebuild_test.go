@@ -1,15 +1,20 @@
 package writer
 
 import (
+	"errors"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 const blog = `create table User(id integer primary key, name, boss references user on delete cascade);
 	create table post(id integer primary key, "the ""user" references USER on delete cascade);
 	insert into user values(1, 'a', null), (2, 'b', 1); insert into post values(1, 1), (2, 2);`
 
-// The DROP TABLE of a rebuild is refused, also after a restart. Any other one deletes the posts, as in SQLite.
+// The DROP TABLE of a rebuild keeps the posts or fails, also after a restart. Any other one deletes them, as in SQLite.
 func TestRebuildGuard(t *testing.T) {
 	t.Parallel()
 	const drop = "; drop table if exists main.user"
@@ -19,7 +24,7 @@ func TestRebuildGuard(t *testing.T) {
 	}
 	for name, test := range map[string]struct {
 		earlier, last string
-		refused       bool
+		isRebuild     bool
 	}{
 		"Drizzle":           {changed("__new_user"), drop, true},
 		"Prisma":            {changed("new_User"), "pragma defer_foreign_keys=on" + drop, true},
@@ -57,13 +62,19 @@ func TestRebuildGuard(t *testing.T) {
 				f.must(blog + test.earlier)
 				f.restart("select 1")
 				err := f.apply(f.request(test.last)).Err
-				if !test.refused || f.State.Execution.Version == 4 {
+				if !test.isRebuild || f.State.Execution.Version == 4 {
 					f.check(err)
 					f.expect(`select count("the ""user") from post`, 0)
 					return
 				}
-				if !isRefusal(err) || !strings.Contains(err.Error(), "PRAGMA foreign_keys=off") {
-					t.Fatalf("got %v, want a refusal with its remedy", err)
+				if isAlone := strings.LastIndex(test.last, ";") <= 0; isAlone && f.Follows(model.KeptReferences) {
+					f.check(err)
+					f.expect("select count(*) from post", 2)
+					return
+				}
+				if err == nil || isRefusal(err) == f.Follows(model.KeptReferences) ||
+					!strings.Contains(err.Error(), "PRAGMA foreign_keys=") {
+					t.Fatalf("got %v, want an error with its remedy", err)
 				}
 				f.must("pragma foreign_keys=off;" + test.last)
 				f.expect("select count(*) from post", 2)
@@ -80,10 +91,123 @@ func TestRebuildWithCompositeKey(t *testing.T) {
 			f.must(`create table p(a, b, primary key(b, a)) without rowid; insert into p values(1, 2);
 				create table c(x, y, foreign key(x, y) references p(a, b) on delete set null);
 				create table q as select * from p; insert into c values(` + row + ")")
-			if err := f.apply(f.request("drop table p")).Err; isRefusal(err) != refused || !refused && err != nil {
+			if err := f.apply(f.request("select 1; drop table p")).Err; (err != nil) != refused {
 				t.Errorf("with the row %s: %v", row, err)
 			}
 			f.expect("select x from c", 1)
 		})
 	}
+}
+
+// A rebuild has the result that SQLite has without foreign keys. It fails whole if SQLite then finds more violations.
+func TestRebuildSameAsSQLite(t *testing.T) {
+	t.Parallel()
+	const replace = "; drop table p; alter table new_p rename to p;"
+	into := func(columns, query string) string {
+		return "create table new_p(" + columns + "); insert into new_p " + query
+	}
+	whole := into("id text collate nocase primary key, n", "select * from p")
+	for name, migration := range map[string]string{
+		"whole":            whole + replace,
+		"twice":            whole + replace + whole + replace,
+		"deferred":         "pragma defer_foreign_keys=on;" + whole + replace + "pragma defer_foreign_keys=off",
+		"restored default": "pragma foreign_keys=off; pragma foreign_keys=on;" + whole + replace,
+		"without a parent": whole + " where id <> '1'" + replace,
+		"without another":  whole + " where id <> 'unused'" + replace,
+		"parent returns":   whole + " where id <> '1'" + replace + "insert into p values(1, 0)",
+		"renamed key":      into("k text collate nocase primary key, n", "select * from p") + replace,
+		"other collation":  into("id text primary key, n", "select * from p") + replace,
+		"other affinity":   into("id blob collate nocase primary key, n", "select * from p") + replace,
+		"no new name":      whole + "; drop table p",
+		"teardown":         whole + "; drop table p; drop table c; drop table g",
+		"filled again": `create temp table saved as select * from p; drop table p;
+			create table p(id text collate nocase primary key, n); insert into p select * from saved`,
+	} {
+		for _, action := range []string{
+			"cascade", "set null", "restrict", "no action", "no action deferrable initially deferred",
+		} {
+			t.Run(name+"/"+action, func(t *testing.T) {
+				schema := `pragma foreign_keys=off; create table p(id text collate nocase primary key, n);
+					create table c(id integer primary key, p int references p on delete ` + action + `);
+					create table g(c references c on delete cascade);
+					insert into p values(1, 1), ('a', 2), ('unused', 3); insert into g values(1);
+					insert into c(p) values(1), ('A'), (null), ('an old orphan');`
+				f := newFixture(t, model.NewestVersion)
+				f.must(schema)
+				err := f.apply(f.request(migration)).Err
+				file := plainFile(f, schema+"begin;"+migration)
+				violations, failed := model.QueryInt(file, "select count(*) from pragma_foreign_key_check")
+				f.check(failed)
+				if violations <= 1 {
+					f.check(err)
+				} else if _, code := model.Codes(err); code == model.CodeForeignKey {
+					f.check(file.Exec("rollback"))
+				} else {
+					t.Fatalf("got %v, want a violation", err)
+				}
+				if got, want := contentOf(f, f.Conn), contentOf(f, file); !slices.Equal(got, want) {
+					t.Errorf("got %q, want %q", got, want)
+				}
+			})
+		}
+	}
+}
+
+// plainFile returns a connection with SQLite's defaults that has executed a text.
+func plainFile(f *fixture, text string) *sqlite.Conn {
+	conn, err := sqlite.Open(":memory:", sqlite.Options{Create: true})
+	f.check(err)
+	f.t.Cleanup(func() { f.check(conn.Close()) })
+	f.check(conn.Exec(text))
+	return conn
+}
+
+// contentOf returns the names and the values of the tables of users.
+func contentOf(f *fixture, conn *sqlite.Conn) (content []string) {
+	add := func(row *sqlite.Stmt) error {
+		for i := range row.ColumnCount() {
+			content = append(content, row.ColumnText(i))
+		}
+		return nil
+	}
+	f.check(model.Query(conn, "select name from sqlite_schema where type = 'table' and name > 'a' order by 1", add))
+	for _, table := range content {
+		f.check(model.Query(conn, "select * from "+table, add))
+	}
+	return content
+}
+
+// Only a session that has asked for foreign keys gets their actions in a rebuild.
+func TestRequestForKeys(t *testing.T) {
+	t.Parallel()
+	for values, posts := range map[string]int64{ // the first value is the default
+		"on on": 0, "on off on": 2, "on off off on on": 2, "on on off on": 0, "off on": 0, "off off on": 0,
+	} {
+		t.Run(values, func(t *testing.T) {
+			f := newFixture(t, model.NewestVersion)
+			f.check(f.set(model.SettingForeignKeys, strings.Fields(values)[0]))
+			f.must(blog + "create table new_user(id primary key); insert into new_user select id from user")
+			var texts []string
+			for _, value := range strings.Fields(values)[1:] {
+				texts = append(texts, "pragma foreign_keys="+value)
+			}
+			f.must(append(texts, "drop table user; alter table new_user rename to user")...)
+			f.expect("select count(*) from post", posts)
+		})
+	}
+}
+
+// The search for orphans counts as work, so that a large child makes the rebuild a long write.
+func TestOrphansAreMetered(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, model.NewestVersion)
+	f.must(blog + "create table new_user as select * from user")
+	f.must("insert into post select null, 1 from generate_series(1, 9000)")
+	f.check(f.set(model.SettingLightSteps, 10_000))
+	c := f.request("drop table user; alter table new_user rename to user")
+	c.Budget = nil
+	if err := f.apply(c).Err; !errors.Is(err, model.ErrHeavy) {
+		t.Errorf("got %v", err)
+	}
+	f.expect("select count(*) from new_user", 2)
 }

@@ -52,7 +52,10 @@ func (w *Writer) script(s *commandpb.Script, r *model.Result) (err error) {
 			"request or transaction; begin a transaction first, or create an ordinary object")
 	}
 	r.Statement, r.SQL = 0, ""
-	return nil
+	if len(r.Statements) == 1 { // it is no transaction, and a later request completes its rebuild
+		return nil
+	}
+	return w.checkOrphans()
 }
 
 // scriptRun is an execution of a script.
@@ -115,8 +118,9 @@ func (x *scriptRun) next(text string, args *model.Arguments) (rest string, err e
 	if on := x.Preparer.Analysis.ForeignKeys; on != nil {
 		// For SQLite a script is a transaction, in which the PRAGMA has no effect. For the session it is not, so the
 		// PRAGMA must affect the following statements.
+		switches := model.SwitchKeys(model.SessionValuesOf(x.Conn), x.Preparer.Analysis.KeySwitches())
 		x.Conn.SetForeignKeys(*on)
-		x.Conn.SetSwitches(x.Preparer.Analysis.KeySwitches().Apply(x.Conn.Switches()), x.State.Limits.RecursiveTriggers)
+		x.Conn.SetSwitches(switches, x.State.Limits.RecursiveTriggers)
 	}
 	row, err := model.RowFor(args, stmt, false)
 	if err != nil {

@@ -112,7 +112,7 @@ func (w *Writer) transaction(t *commandpb.Transaction, r *model.Result) error {
 		}
 	}
 	r.Statement = 0
-	return nil
+	return w.checkOrphans()
 }
 
 // Replay executes a recorded step and compares its outcome with the first one.

@@ -1,0 +1,54 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/rsqld/rsqld/db/engine"
+)
+
+// A default of sessions applies to reads and writes, for one database or for the cluster. Copies keep those of their
+// database.
+func TestSessionDefaults(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, 0)
+	in := func(database string, statements ...string) *world {
+		script := writeFile(t, t.TempDir(), "script.sql", strings.Join(statements, ";\n")+";\n")
+		return o.command("sql --database " + database + " -f " + script)
+	}
+	expect := func(database string, isChanged bool) {
+		t.Helper()
+		const like, quoted = "x'61' like 'a'", `delete from t where "absent" is null`
+		probe := in(database, "create table if not exists t(a)", "select "+like, "pragma like_blobs",
+			"insert into t values("+like+") returning a", "pragma recursive_triggers",
+			"pragma like_blobs=off", "select "+like)
+		if !isChanged {
+			probe.expect(t, 0, "0\n0\n0\n0\n0\n", "")
+			in(database, `select "absent"`, quoted).expect(t, 0, "absent\n", "")
+			return
+		}
+		probe.expect(t, 0, "1\n1\n1\n1\n0\n", "")
+		in(database, `select "absent"`).expect(t, 1, "", "no such column")
+		in(database, "begin", quoted).expect(t, 1, "", "no such column")
+	}
+	o.must("database create shop")
+	expect("shop", false)
+	o.fails("set sql.transactions.shop=on", 1, "exclusive")
+	o.must("set sql.foreign_keys.shop=off sql.long_jobs.shop=off sql.transactions.shop=concurrent " +
+		"sql.recursive_triggers.shop=on sql.like_blobs.shop=on sql.quoted_strings.shop=off")
+	expect("shop", true)
+	expect("default", false)
+
+	o.must("database create fork --from shop")
+	expect("fork", true)
+	status, _ := o.must("sql -c .status")
+	mustContain(t, status, append(engine.SettingsOf("fork"), "fork|concurrent")...)
+	o.must("database drop fork --yes")
+	o.must("database create fork")
+	expect("fork", false)
+
+	o.must("set sql.recursive_triggers=on sql.like_blobs=on sql.quoted_strings=off " +
+		"sql.recursive_triggers.default=off sql.like_blobs.default=off sql.quoted_strings.default=on")
+	expect("fork", true)
+	expect("default", false)
+}
