@@ -254,6 +254,9 @@ clients: ## Run clients of libSQL and rqlite, and the examples of their pages in
 	@$(GO) test -tags clients -timeout 300s -count=1 -run '^TestExamples' -v $(PROCESS) | $(call show,^ *(examples=|--- |FAIL|ok|panic|[a-z_]*_test.go))
 	@$(GO) run ./testcluster/clients/rqlite
 
+orms: build ## Compare Go's clients, ORMs and migration tools on three nodes and on a file (downloads them)
+	@cd testcluster/clients/orms || exit 1; export RSQLD="$(CURDIR)/$(BINARY)"; $(call gotest,-parallel 8 -timeout 15m,.)
+
 proxies: ## Run libSQL's JavaScript client through HAProxy and nginx while leaders fail (downloads it; needs .ci/install proxies)
 	@cd testcluster/clients/readme && npm ci --silent
 	@$(call gotest,-tags clients -timeout 10m -run '^TestProxies',$(PROCESS))

@@ -223,11 +223,7 @@ func TestMigrator(t *testing.T) {
 		must(t, m.AlterColumn(&user{}, "Name"))
 		must(t, m.CreateIndex(&user{}, "Email"))
 		must(t, m.RenameColumn(&user{}, "score", "points"))
-		must(t, db.Connection(func(one *gorm.DB) error { // gorm drops the old table with foreign keys on here, unlike in AlterColumn
-			must(t, one.Exec("PRAGMA foreign_keys = OFF").Error)
-			defer one.Exec("PRAGMA foreign_keys = ON")
-			return one.Migrator().DropColumn(&user{}, "picture")
-		}))
+		must(t, m.DropColumn(&user{}, "picture"))
 		must(t, db.AutoMigrate(&user{}))
 		if !m.HasTable("users") || !m.HasIndex(&user{}, "Email") || !m.HasColumn(&user{}, "points") || m.HasColumn(&user{}, "picture") {
 			t.Error("the schema does not have the expected changes")

@@ -1,0 +1,204 @@
+package orms
+
+import (
+	"database/sql"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+)
+
+var errAbandoned = errors.New("the program abandons the transaction")
+
+// bank is a program that moves money between two accounts.
+type bank struct {
+	*site
+	client
+	other *sql.DB
+}
+
+// openBank creates the accounts. It executes the statement of transfers once, so that the library may cache it.
+func openBank(s *site, open func(*site) client) bank {
+	other := s.observer()
+	s.check(errorOf(other.Exec(`CREATE TABLE accounts(id INTEGER PRIMARY KEY, balance INTEGER CHECK (balance >= 0));
+		INSERT INTO accounts VALUES (1, 0), (2, 0)`)))
+	b := bank{s, open(s), other}
+	s.check(b.add(1, 100))
+	return b
+}
+
+// transfer moves 10, and calls between after the debit. It credits in two steps and continues after an error of the
+// first one, which reveals a statement that commits without its transaction.
+func (b bank) transfer(between func(adder) error) {
+	err := b.transact(func(add adder) error {
+		b.check(add(1, -10))
+		if err := between(add); err != nil {
+			return err
+		}
+		return errors.Join(add(2, 3), add(2, 7))
+	})
+	b.Logf("the transfer with %s returns %v", b.driver, err)
+	b.note("committed", err == nil)
+	balance, err := b.balance(1)
+	b.check(err)
+	b.note("the program reads", balance)
+	b.noteRows(b.other, "SELECT balance FROM accounts ORDER BY id")
+}
+
+// suffer returns a step that causes a fault of the cluster. A file has none, so the program rolls back there instead.
+func (b bank) suffer(fault func()) func(adder) error {
+	return func(adder) error {
+		if !b.isFile() {
+			fault()
+		} else if !b.sendsBatches {
+			return errAbandoned
+		}
+		return nil
+	}
+}
+
+func undisturbed(adder) error { return nil }
+
+// streamTimeout is the time after which a node ends an idle stream of libSQL's protocol.
+const streamTimeout = 10 * time.Second
+
+var transactions = []struct {
+	name      string
+	killsNode bool
+	run       func(bank)
+}{
+	{name: "commits", run: func(b bank) { b.transfer(undisturbed) }},
+	{name: "fails", run: func(b bank) {
+		b.transfer(func(add adder) error { return add(1, -1000) })
+		b.transfer(func(adder) error { return errAbandoned })
+	}},
+	{name: "expires", run: func(b bank) {
+		b.transfer(b.suffer(func() { // the other writer waits until the node ends the idle transaction
+			b.check(errorOf(b.other.Exec("UPDATE accounts SET balance = balance")))
+		}))
+		if b.hasStreams {
+			b.transfer(b.suffer(func() { time.Sleep(streamTimeout * 3 / 2) }))
+		}
+	}},
+	{name: "loses its node", killsNode: true, run: func(b bank) { b.transfer(b.suffer(b.loseNode)) }},
+}
+
+// TestTransactions proves that a transaction has its whole effect or none, and that the very next call works.
+func TestTransactions(t *testing.T) {
+	c := startCluster(t)
+	for _, scenario := range transactions {
+		for name, open := range libraries {
+			t.Run(scenario.name+"/"+name, func(t *testing.T) {
+				if !scenario.killsNode {
+					t.Parallel()
+				}
+				c.compare(t, func(s *site) {
+					b := openBank(s, open)
+					scenario.run(b)
+					s.check(b.add(2, 1))
+					b.transfer(undisturbed)
+				})
+			})
+		}
+	}
+}
+
+// TestMigrations proves that the rebuild of a parent keeps its children, whatever their foreign key action is.
+func TestMigrations(t *testing.T) {
+	c := startCluster(t)
+	for name, open := range migrators {
+		for _, action := range []string{"CASCADE", "SET NULL", "NO ACTION"} {
+			t.Run(name+"/"+action, func(t *testing.T) {
+				c.compare(t, func(s *site) { migrateTeams(s, open(s), action) })
+			})
+		}
+	}
+}
+
+func migrateTeams(s *site, migrateTo migrator, action string) {
+	db := s.observer()
+	s.check(migrateTo(1))
+	s.check(errorOf(db.Exec(`INSERT INTO teams(id, name) VALUES (1, 'red'), (2, 'blue');
+		INSERT INTO players(id, team_id) VALUES (1, 1), (2, 1);
+		CREATE TABLE fans(team_id INTEGER REFERENCES teams(id) ON DELETE ` + action + `);
+		INSERT INTO fans VALUES (2)`)))
+	s.check(migrateTo(2))
+	s.check(errorOf(db.Exec("INSERT INTO teams(title) VALUES ('green')")))
+
+	s.noteRows(db, `SELECT sql FROM sqlite_schema WHERE tbl_name IN ('teams', 'players', 'fans') ORDER BY name`)
+	s.noteRows(db, "SELECT json_array(id, title, points) FROM teams ORDER BY id")
+	changed := s.noteRows(db, "SELECT id FROM teams WHERE points = 5")
+	children := s.noteRows(db, `SELECT title FROM teams
+		JOIN (SELECT team_id FROM players UNION ALL SELECT team_id FROM fans) ON team_id = id ORDER BY 1`)
+	if changed != 1 || children != 3 {
+		s.Errorf("with %s, %d teams have the new default, and %d of 3 children remain", s.driver, changed, children)
+	}
+}
+
+// TestMigrationsAfterFailover proves that a tool which has lost its node can migrate at another one.
+func TestMigrationsAfterFailover(t *testing.T) {
+	c := startCluster(t)
+	for name, open := range migrators {
+		t.Run(name, func(t *testing.T) {
+			c.compare(t, func(s *site) {
+				migrateTo := open(s)
+				migrateTeams(s, func(version int) error {
+					if version == 2 && !s.isFile() {
+						s.loseNode()
+					}
+					return migrateTo(version)
+				}, "CASCADE")
+			})
+		})
+	}
+}
+
+// TestBeginAsStatement proves that BEGIN and ROLLBACK work as statements of one sql.Conn. With DB.Exec they do not for
+// libsql-client-go: it sends each call on a new stream, and a node cannot tell its BEGIN from that of DB.Begin.
+func TestBeginAsStatement(t *testing.T) {
+	c := startCluster(t)
+	for name, open := range map[string]func(*site) *sql.DB{"sql": (*site).open, "libsql": openLibsql} {
+		t.Run(name, func(t *testing.T) {
+			c.compare(t, func(s *site) {
+				db := open(s)
+				conn, err := db.Conn(s.Context())
+				s.check(err)
+				for _, statement := range []string{"CREATE TABLE t AS SELECT 1", "BEGIN", "DELETE FROM t", "ROLLBACK"} {
+					s.check(errorOf(conn.ExecContext(s.Context(), statement)))
+				}
+				s.check(conn.Close())
+				s.noteRows(db, "SELECT count(*) FROM t")
+			})
+		})
+	}
+}
+
+// TestRequestedForeignKeys proves that a program which asks for foreign keys gets SQLite's actions in a rebuild too.
+func TestRequestedForeignKeys(t *testing.T) {
+	c := startCluster(t)
+	for name, request := range map[string]struct{ file, cluster, pragmas string }{
+		"DSN":           {"?_pragma=foreign_keys(1)", "?foreign_keys=on", ""},
+		"DSN, restored": {"?_pragma=foreign_keys(1)", "?foreign_keys=on", "off on"},
+		"pragma":        {"", "", "on"},
+		"as a stand-in": {"", "?foreign_keys=off", "on"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c.compare(t, func(s *site) {
+				parameters := request.cluster
+				if s.isFile() {
+					parameters = request.file
+				}
+				db := s.openWith(s.driver, s.dsn+parameters)
+				db.SetMaxOpenConns(1)
+				for value := range strings.FieldsSeq(request.pragmas) {
+					s.check(errorOf(db.Exec("PRAGMA foreign_keys=" + value)))
+				}
+				migrateTo := sqlMigrator(db)
+				s.check(migrateTo(1))
+				s.check(errorOf(db.Exec("INSERT INTO teams(id) VALUES (1); INSERT INTO players VALUES (1, 1)")))
+				s.check(migrateTo(2))
+				s.noteRows(db, "SELECT count(*) FROM players")
+			})
+		})
+	}
+}
