@@ -15,6 +15,10 @@ type closing struct {
 	abandons bool
 	// last is the last request that executes statements, or nil if the stream stays open.
 	last *request
+	// commits reports that the pipeline is the COMMIT of the client for Rust, and failed that it has certainly failed.
+	// TypeORM recovers only if its ROLLBACK then succeeds, so the stream continues despite "close". The client keeps
+	// the token only after an error of the whole batch.
+	commits, failed bool
 }
 
 func closingOf(s *stream, o outline) (c closing) {
@@ -26,6 +30,8 @@ func closingOf(s *stream, o outline) (c closing) {
 			c.last = &o[i]
 		}
 	}
+	c.commits = (s.inTransaction() || s.lost != nil) &&
+		len(o) == 3 && o[0].Type == "batch" && o[1].Type == "get_autocommit" && o.onlyCommits()
 	if s.conn.Transaction() == driver.TxNone || s.readOnly {
 		return c
 	}

@@ -2,8 +2,10 @@ package hrana_test
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
+	"time"
 )
 
 // A statement fails only if its client could take a transaction for open that the request has rolled back.
@@ -47,6 +49,27 @@ func TestClosedTransaction(t *testing.T) {
 				}
 				s.expectRows(t, 1, test.rows)
 			}
+		}
+	})
+}
+
+// The package libsql closes its stream with COMMIT, and describes each statement. TypeORM needs the ROLLBACK after it.
+func TestRollbackAfterClosingCommit(t *testing.T) {
+	withServers(t, 1, func(t *testing.T, s *servers) {
+		s.pipeline(t, 1, executeBody("create table p(id primary key)",
+			"create table t(a references p deferrable initially deferred)"))
+		for idle, want := range map[time.Duration]string{0: "FOREIGN KEY", time.Minute: wasLost} {
+			token := tokenOf(t, s.pipeline(t, 1, beginBody))
+			time.Sleep(idle)
+			a := s.pipeline(t, 1, fmt.Sprintf(`{"baton":%q,"requests":[`+requestForms["batch"]+
+				`,{"type":"get_autocommit"},{"type":"close"}]}`, token, "COMMIT"))
+			a.expect(t, http.StatusOK, `"results":[{"type":"error"`)
+			a.expect(t, http.StatusOK, want)
+			a = s.pipeline(t, 1, `{"baton":"`+anyTokenOf(t, a)+`","requests":[{"type":"describe","sql":"ROLLBACK"}]}`)
+			a.expect(t, http.StatusOK, `"results":[{"type":"ok"`)
+			a = s.pipeline(t, 1, continued(anyTokenOf(t, a), "ROLLBACK"))
+			a.expect(t, http.StatusOK, `"results":[{"type":"ok"`)
+			s.expectRows(t, 1, 0)
 		}
 	})
 }

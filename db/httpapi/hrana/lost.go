@@ -65,7 +65,8 @@ func (s *stream) lossFailure() *failure {
 		"cannot be reached; "
 	switch {
 	case s.interactive && s.loss.pending(): // the console adds the cause
-		return &failure{Code: codeLostTransaction, Message: "This statement was not executed. Run ROLLBACK to continue."}
+		return &failure{Code: codeLostTransaction,
+			Message: "This statement was not executed. Run ROLLBACK to continue."}
 	case s.interactive:
 		return &failure{Code: codeLostTransaction, Message: "There is no transaction to commit any more."}
 	case s.loss.pending():

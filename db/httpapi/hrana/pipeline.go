@@ -55,7 +55,10 @@ func (h *handler) servePipeline(w http.ResponseWriter, r *http.Request) {
 	}
 	setIndex(w.Header(), s.conn.Index())
 	token, keeps, lost := "", false, func() {}
-	if !body.outline().closes() {
+	if p.closing.failed {
+		s.loss = lossEnded
+		token = s.stateToken()
+	} else if !body.outline().closes() {
 		token, keeps = h.streams.next(s, true)
 	}
 	if keeps {
@@ -133,7 +136,7 @@ func (p *pipeline) serve(ctx context.Context, i int, q *request) (err error) {
 	case "execute":
 		failed, err = p.execute(ctx, i, q.Stmt)
 	case "batch":
-		err = p.batch(ctx, i, q.Batch)
+		failed, err = p.batch(ctx, i, q.Batch)
 	case "sequence":
 		failed, err = p.sequence(ctx, i, q.text)
 	case "describe":
@@ -170,10 +173,14 @@ func (p *pipeline) execute(ctx context.Context, i int, s *statement) (*failure, 
 	return out.failures[0], err
 }
 
-func (p *pipeline) batch(ctx context.Context, i int, b *batch) error {
+func (p *pipeline) batch(ctx context.Context, i int, b *batch) (*failure, error) {
 	p.response = append(p.response, `,"result":{"step_results":[`...)
 	out := p.newCollector()
 	err := p.run(ctx, i, p.stream.steps(b), out)
+	if failed := out.failures[0]; p.closing.commits && failed != nil && failed.Code != codeUnknown {
+		p.closing.failed = true
+		return failed, err
+	}
 	out.skipTo(len(b.Steps))
 	p.response = append(p.response, `],"step_errors":[`...)
 	for i := range b.Steps {
@@ -183,7 +190,7 @@ func (p *pipeline) batch(ctx context.Context, i int, b *batch) error {
 		p.response = appendJSON(p.response, out.failures[i])
 	}
 	p.response = append(appendIndex(append(p.response, ']'), p.stream.conn.Index()), '}')
-	return err
+	return nil, err
 }
 
 // sequence executes the statements of a text up to the first error.
@@ -216,7 +223,6 @@ func (p *pipeline) describe(ctx context.Context, t text) *failure {
 	switch control := sqltext.ParseControl(sql); {
 	case control == sqltext.Rollback, control.Begins(): // they end a lost transaction, also without a quorum
 	case p.stream.loss.pending():
-		// libsql closes its stream with COMMIT. If that fails here already, the ROLLBACK after it finds the stream.
 		p.stream.loss = lossReported
 		return p.stream.lossFailure()
 	default:

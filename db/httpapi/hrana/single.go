@@ -41,7 +41,7 @@ func (h *handler) serveSingle(w http.ResponseWriter, r *http.Request) {
 	if body.kind == "execute" {
 		refused, err = p.execute(r.Context(), 0, body.Stmt)
 	} else {
-		err = p.batch(r.Context(), 0, body.Batch)
+		refused, err = p.batch(r.Context(), 0, body.Batch)
 	}
 	setIndex(w.Header(), s.conn.Index())
 	h.losePragmas(r.Context(), s)
