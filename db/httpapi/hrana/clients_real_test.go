@@ -4,9 +4,6 @@ package hrana_test
 
 import (
 	"context"
-	"io"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"os/exec"
 	"strings"
@@ -30,20 +27,6 @@ func TestClients(t *testing.T) {
 			runProgram(t, env, "golang", "go", "test", "-count=1", "-v", ".")
 		})
 	}
-	t.Run("tools for schemas", func(t *testing.T) {
-		s := start(t, 3)
-		set := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			setting, err := io.ReadAll(r.Body)
-			if err == nil {
-				err = s.control(r.Context(), "set", string(setting))
-			}
-			if err != nil {
-				http.Error(w, err.Error(), http.StatusInternalServerError)
-			}
-		}))
-		defer set.Close()
-		runProgram(t, []string{s.urlsVariable(), "RSQLD_SET_URL=" + set.URL}, "node", "node", "--test", "--test-reporter=spec", "tools.mjs")
-	})
 }
 
 // urlsVariable returns the variable of the environment with the addresses of the nodes.

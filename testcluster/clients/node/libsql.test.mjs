@@ -69,3 +69,8 @@ test("every acknowledged write is there once", async () => {
   assert.deepEqual(Object.fromEntries(rows.map((row) => [row.kind, Number(row.n)])), written);
   console.log(`written: ${JSON.stringify(written)}`);
 });
+
+test("max() has the declared type of its column, unless a sign precedes it", async () => {
+  await client.execute("CREATE TABLE flags(a BOOLEAN)");
+  assert.deepEqual((await client.execute("SELECT max(a), +max(a) FROM flags")).columnTypes, ["BOOLEAN", ""]);
+});

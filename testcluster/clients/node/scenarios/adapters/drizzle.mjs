@@ -1,0 +1,53 @@
+// @ts-check
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { join, relative } from "node:path";
+import { eq, sql } from "drizzle-orm";
+import { drizzle } from "drizzle-orm/libsql";
+import { migrate } from "drizzle-orm/libsql/migrator";
+import { account, entry } from "./drizzle-schema.mjs";
+
+// drizzle-kit asks only at a terminal whether a column was renamed.
+const terminal = "data:text/javascript,process.stdin.isTTY=process.stdout.isTTY=true;process.stdin.setRawMode=()=>{}";
+
+/** kit runs drizzle-kit, whose exit code does not report errors. @param {number} version @param {string[]} args */
+async function kit(version, ...args) {
+  args.push("--dialect=sqlite", "--schema=scenarios/adapters/drizzle-schema.mjs");
+  const child = spawn(process.execPath, ["--import", terminal, "node_modules/drizzle-kit/bin.cjs", ...args],
+    { env: { ...process.env, SCHEMA_VERSION: String(version) } });
+  const choices = args[0] === "push" ? ["rename column", "Yes, I want"] : ["rename column"];
+  let output = "";
+  for (const stream of [child.stdout, child.stderr]) {
+    stream.on("data", (text) => {
+      output += text;
+      if (choices.length === 0 || !output.includes(choices[0])) return;
+      child.stdin.write("\x1b[B\r"); // each is the second one
+      choices.shift();
+      if (choices.length === 0) child.stdin.end();
+    });
+  }
+  await once(child, "close");
+  if (!/Changes applied|Your SQL migration file/.test(output)) throw new Error(output);
+}
+
+/** @param {Pick<ReturnType<typeof drizzle>, "update" | "insert">} db @returns {import("../contract.mjs").Statements} */
+const statements = (db) => ({
+  add: (id, amount) => db.update(account).set({ balance: sql`balance + ${amount}` }).where(eq(account.id, id)),
+  log: (id) => db.insert(entry).values({ id, account: 1 }),
+});
+
+/** @type {import("../contract.mjs").Open} */
+export async function open({ address, path, dir, variant }) {
+  const db = drizzle(address);
+  return {
+    ...statements(db),
+    accounts: () => db.select({ balance: account.balance }).from(account).orderBy(account.id),
+    transaction: (work) => db.transaction((tx) => work(statements(tx))),
+    async migrate(version) {
+      if (variant === "push") return kit(version, "push", `--url=${address}`);
+      const migrationsFolder = relative(".", join(dir, "migrations")); // drizzle-kit takes no absolute path
+      if (path) await kit(version, "generate", `--out=${migrationsFolder}`);
+      await migrate(db, { migrationsFolder });
+    },
+  };
+}

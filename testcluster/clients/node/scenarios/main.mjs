@@ -1,0 +1,165 @@
+// @ts-check
+// Runs the same scenarios with each client, on a cluster and on a file, and compares the rows. Arguments select
+// clients. Those for Python run only if they are named, with the interpreter PYTHON. docs/clients.md has the results.
+
+import assert from "node:assert/strict";
+import test from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Client } from "./client.mjs";
+import { nameColumn } from "./contract.mjs";
+import { Cluster } from "./nodes.mjs";
+
+/**
+ * The clients, as ADAPTER or ADAPTER+VARIANT, and how they differ from the rule.
+ * @type {Record<string, {python?: true, batches?: true, closes?: true, stuck?: string[], wrongRename?: true}>}
+ * batches: it has no interactive transactions. closes: it closes its stream within a transaction.
+ * stuck: it needs a new instance after these requests are cut off. wrongRename: version 3 fails, also on a file.
+ */
+const known = {
+  "client": {},
+  "drizzle": { wrongRename: true },
+  "drizzle+push": { wrongRename: true },
+  "knex": { stuck: ["a statement", "COMMIT", "a single write"] },
+  "kysely": {},
+  "libsql": {},
+  "libsql+cache": { closes: true },
+  "mikro": {},
+  "prisma": {},
+  "rqlite": { batches: true },
+  "sequelize": { stuck: ["a single write"] },
+  "serverless": {},
+  "stateless": { batches: true },
+  "typeorm": {},
+  "typeorm+cache": { closes: true },
+  "dbapi": { python: true },
+  "sqlalchemy": { python: true },
+};
+
+const names = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(known).filter((n) => !known[n].python);
+const expiry = 12_000; // milliseconds after which an idle stream has ended
+const cluster = new Cluster();
+/** @type {Client[]} */
+const started = [];
+/** Those that take part in the next scenario. @type {Set<Client>} */
+const clients = new Set();
+let entries = 0;
+
+/**
+ * each runs a step with all clients at once. One that fails leaves the scenarios, because its rows may differ.
+ * @param {import("node:test").TestContext} t @param {string} name @param {(c: Client) => Promise<unknown>} step
+ */
+async function each(t, name, step, concurrency = true) {
+  await t.test(name, { concurrency }, async (t) => {
+    await Promise.all([...clients].map((c) => t.test(c.name, { timeout: 180_000 }, async () => {
+      clients.delete(c);
+      await step(c);
+      clients.add(c);
+    })));
+  });
+}
+
+/** furtherWork proves that the connection works, inside and outside of transactions. @param {Client} c */
+async function furtherWork(c) {
+  await c.compareTables();
+  const balances = await c.compare("SELECT balance FROM account ORDER BY id");
+  await c.both(balances.map((row) => row.balance).join(), "read");
+  await c.both("done", "log", { entry: ++entries });
+  await c.both("done", "transfer", { entry: ++entries });
+  await c.compareTables();
+}
+
+/** @param {Client} c @param {number} version */
+async function migrate(c, version) {
+  const children = await c.compareTables(), fails = version === 3 && known[c.name].wrongRename;
+  await c.both(fails ? "failed" : "done", "migrate", { version });
+  assert.deepEqual(await c.compareTables(), children);
+  if (fails) return assert.match(c.error, /no such column/);
+  const added = await c.compare(`INSERT INTO account(id) VALUES (${10 + version}) RETURNING balance`);
+  assert.deepEqual(added, [{ balance: version }]);
+  assert.deepEqual(await c.compare(`SELECT ${nameColumn(version)} AS n FROM account WHERE id = 1`), [{ n: "Ann" }]);
+}
+
+/**
+ * interrupt causes a fault while all clients are in a transaction. On the file, the application abandons it instead.
+ * @template T @param {import("node:test").TestContext} t
+ * @param {string} what @param {string} before @param {() => Promise<T>} fault
+ */
+async function interrupt(t, what, before, fault) {
+  const transfer = { entry: ++entries, before };
+  await Promise.all([...clients].map(async (c) => {
+    await c.expect("paused", "file", "transfer", transfer);
+    await c.call("file", known[c.name].batches ? "continue" : "abandon");
+    await c.expect("paused", "cluster", "transfer", transfer);
+  }));
+  const result = await fault();
+  await each(t, `a transaction ${what} before ${before}`, async (c) => {
+    await c.expect(known[c.name].batches ? "done" : "failed", "cluster", "continue");
+    await furtherWork(c);
+  });
+  return result;
+}
+
+test("clients", async (t) => {
+  t.after(async () => {
+    for (const c of started) c.process.kill();
+    await cluster.stop();
+  });
+  await cluster.start();
+  for (const name of names) {
+    assert.ok(known[name], `unknown client ${name}: use one of ${Object.keys(known)}`);
+    const python = [process.env.PYTHON ?? "python3", "../python/application.py"];
+    const c = new Client(name, known[name].python ? python : [process.execPath, "scenarios/application.mjs"], cluster);
+    started.push(c);
+    clients.add(c);
+  }
+
+  await each(t, "the first migration", async (c) => {
+    await c.both("done", "open");
+    await c.both("done", "migrate", { version: 1 });
+    await c.compare("INSERT INTO account(id, name, balance) VALUES (1, 'Ann', 1000), (2, 'Bob', 0)");
+  });
+  await each(t, "a transfer with a statement that was prepared earlier", async (c) => {
+    await c.both("done", "log", { entry: ++entries });
+    if (!known[c.name].closes) return furtherWork(c);
+    await c.expect("failed", "cluster", "transfer", { entry: ++entries });
+    await c.compareTables();
+  });
+  for (const c of clients) if (known[c.name].closes) clients.delete(c);
+
+  await each(t, "a transaction violates a constraint", async (c) => {
+    const entry = ++entries;
+    await c.both("done", "log", { entry });
+    await c.both("failed", "transfer", { entry });
+    assert.match(c.error, /unique/i);
+    await furtherWork(c);
+  });
+  await each(t, "a migration changes a column of a parent", (c) => migrate(c, 2));
+  await each(t, "a migration also renames a column", (c) => migrate(c, 3));
+
+  for (const before of ["a statement", "COMMIT"]) {
+    await interrupt(t, "expires", before, () => sleep(expiry));
+    for (const lost of ["node", "leader"]) {
+      await cluster.use(lost === "node");
+      const killed = await interrupt(t, `loses its ${lost}`, before, () => cluster.killLeader());
+      await killed.start();
+    }
+  }
+
+  for (const request of ["a statement", "COMMIT", "a single write"]) {
+    await cluster.use(true);
+    await each(t, `${request} is cut off`, async (c) => {
+      const args = { entry: ++entries, before: request }, single = request === "a single write";
+      if (!single) await c.expect("paused", "cluster", "transfer", args);
+      cluster.cuts = 1;
+      await c.expect("failed", "cluster", single ? "log" : "continue", args);
+    }, false);
+    await (await cluster.killLeader()).start();
+    await each(t, "further work", async (c) => {
+      if (known[c.name].stuck?.includes(request)) {
+        await c.expect("failed", "cluster", "read");
+        await c.expect("done", "cluster", "open");
+      }
+      await furtherWork(c);
+    });
+  }
+});
