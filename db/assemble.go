@@ -133,7 +133,7 @@ func (n *Node) assembleView() {
 func (n *Node) assembleChanges() {
 	n.longWrites = longwrite.New(longwrite.Config{
 		Cluster: n.cluster, Connected: n.endpoint.Connected, Databases: n.databases, Life: n.life, Log: n.log,
-		Replica: n.replica, Self: n.self.Node,
+		Disk: n.disk, Replica: n.replica, Self: n.self.Node,
 	})
 	n.stores = store.New(store.Config{
 		Clock: n.clock, Cluster: n.cluster, Databases: n.databases, Disk: n.disk, Life: n.life, Log: n.log,
@@ -184,7 +184,7 @@ func (n *Node) assembleChanges() {
 func (n *Node) assembleService() {
 	n.sessions = session.New(session.Config{
 		Access: n.access, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Databases: n.databases,
-		Disk: n.disk, Life: n.life, Log: n.log, Measured: n.measured, Memory: n.memory, OnControl: n.onControl,
+		Life: n.life, Log: n.log, Measured: n.measured, Memory: n.memory, OnControl: n.onControl,
 		Progress: n.progress, Replica: n.replica, Self: n.self, Stores: n.stores, Tracer: n.tracer, Version: Version,
 		MaxStatements: n.config.MaxStatements, SlowStatement: n.config.SlowStatement,
 	})

@@ -107,6 +107,7 @@ var floors = map[string]int{
 	"/db/internal/engine/writer":      54,
 	"/db/internal/engine/files":       55,
 	"/db/internal/engine/restorefile": 56,
+	"/db/internal/engine/room":        56,
 	"/db/internal/engine/read":        57,
 	"/db/internal/engine/checkpoint":  58,
 	"/db/internal/engine/txn":         58,

@@ -30,6 +30,9 @@ var harmlessUses = map[string]string{
 
 	"db/sqlite/random.go: a declaration uses math/rand/v2.ChaCha8": "its numbers follow from its seed",
 
+	"db/internal/engine/writer/entry.go: perform uses time.Now":   "it selects the path of later writes",
+	"db/internal/engine/writer/entry.go: perform uses time.Since": "it selects the path of later writes",
+
 	"db/sqlite/layer.go: write uses time.Now":   "it paces the writes to a file",
 	"db/sqlite/layer.go: write uses time.Since": "it paces the writes to a file",
 }

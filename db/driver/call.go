@@ -210,7 +210,7 @@ func (r *call) attempt(ctx context.Context) (*sqlpb.ServerFrame, error) {
 	frame, err := r.receive(&r.first)
 	if err == nil && frame.GetError() != nil {
 		refused := wireError(frame.GetError())
-		c.connector.observeIndex(refused.index)
+		c.connector.observeIndex(max(refused.index, frame.GetError().Seen))
 		if frame.GetError().Id != 0 {
 			r.updateTransaction(frame.GetError().Transaction, refused)
 			r.updateValues(frame.GetError().SessionValues)

@@ -270,8 +270,8 @@ func Newest() Version { return model.Newest() }
 // NewestVersion-1.
 func Versions(named []Version) []Version { return model.Versions(named) }
 
-// Expensive reports whether SQLite may need more than 0.1 s to compile a statement of a text: it is long, or it is an
-// ALTER TABLE, for which SQLite compiles all views and triggers.
+// Expensive reports whether SQLite may need more than 0.1 s for work of a text that no budget counts: a statement is
+// long, maintains a full-text index, or is an ALTER TABLE, for which SQLite compiles all views and triggers.
 func Expensive(text string) bool { return policy.Expensive(text) }
 
 // OnlyDeletes reports whether the statements of a script or a transaction only delete or read, apart from what their

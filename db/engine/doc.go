@@ -94,6 +94,7 @@
 //	indexcheck   compares indexes with their tables in linear time
 //	files        generations, their directories, and the position of several databases
 //	restorefile  checks a file for a restore
+//	room         decides whether a write fits on the disk
 //	read         connections for reads and classification
 //	checkpoint   moves the write-ahead log to the database
 //	rehearsal    executes a long write before its entry exists

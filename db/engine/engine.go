@@ -14,6 +14,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/read"
 	"github.com/rsqld/rsqld/db/internal/engine/rehearsal"
+	"github.com/rsqld/rsqld/db/internal/engine/room"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/raft"
@@ -33,9 +34,10 @@ type Engine struct {
 	// txns owns the writer. Its lock also guards suspicion and guard.
 	txns       *txn.Manager
 	rehearsals *rehearsal.Runner
-	// steps is the result of CurrentSteps, and temp the size of the writer's temporary files.
+	// steps is the result of CurrentSteps, and slow the index for WasSlow.
 	steps atomic.Int64
-	temp  rehearsal.TempBytes
+	slow  atomic.Uint64
+	room  room.Room
 	// decoder belongs to Apply.
 	decoder   model.Decoder
 	suspicion suspicion

@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/read"
+	"github.com/rsqld/rsqld/db/internal/engine/room"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
@@ -106,11 +107,15 @@ func (e *Engine) open(found files.Generation, changesDir string, openFile fileOp
 		Failed:        e.noteDamage,
 		Ended:         func(number uint64) { e.checkpointer.ReadEnded(number) },
 	})
+	e.room = room.Room{
+		Disk: e.disk, File: e.file, MaxTempBytes: e.config.MaxTempBytes,
+		Limits: func() *model.Settings { return &e.State().Limits },
+	}
 	e.txns = txn.NewManager(txn.Config{
 		Open: e.openUsable, BeforeBatch: e.beforeBatch,
 		State: e.State, Generation: e.generation.Load, AgeAfter: e.nodeAge, Failed: e.noteDamage,
 		Turns: e.rehearsalTurns, Reads: e.reads, Memory: e.config.Memory, Log: e.log,
-		NewRoom: func(w *writer.Writer) (txn.Room, error) { return e.rehearsals.NewRoom(w) },
+		Room: &e.room,
 	})
 	e.rehearsals = e.newRunner()
 	h := e.txns.Lock(txn.Keep)
@@ -122,7 +127,7 @@ func (e *Engine) open(found files.Generation, changesDir string, openFile fileOp
 	e.publish(s, nil)
 	e.checkpointer = checkpoint.Start(checkpoint.Config{
 		Open: e.openForCheckpoint, Reads: e.reads, ReadTimeout: e.config.ReaderTimeout,
-		LogFile: func() string { return e.file() + "-wal" }, Written: e.Written, Log: e.log,
+		LogFile: e.room.LogFile, Written: e.Written, Log: e.log,
 	})
 	return nil
 }
@@ -175,13 +180,13 @@ func (e *Engine) create(g files.Generation, fill func(*writer.Writer) error) err
 // openWriter opens the writer of a generation. If isNew is set, it creates the internal tables in the write-ahead log.
 // The database file then does not change before Writer.Finish.
 func (e *Engine) openWriter(g files.Generation, isNew bool) (*writer.Writer, error) {
-	clock := sqlite.NewClock()
+	file, clock := g.File(), sqlite.NewClock()
 	o := e.reserved(model.Options(g.Version, sqlite.WriterOptions(clock)))
 	o.Create, o.Fault = isNew, e.config.faultIn(g)
-	o.Operations, o.Waiting, o.TempSpace = &e.activity.Operations, &e.activity.Waiting, &e.temp
+	o.Operations, o.Waiting, o.TempSpace = &e.activity.Operations, &e.activity.Waiting, &e.room.Temp
 	o.Pragmas = append(o.Pragmas, e.config.keptLog())
 	o.Configs = append(o.Configs, sqlite.ConfigValue{Config: sqlite.ConfigNoCheckpointOnClose, On: isNew})
-	w, err := writer.Open(g.File(), o, writer.Config{
+	w, err := writer.Open(file, o, writer.Config{
 		Database: e.id, Inherit: e.inherit, Clock: clock, Activity: &e.activity.Activity, Changes: e.changes,
 		Inserted: e.txns.NoteInsert, ResolveDoubt: e.resolveDoubt, Fault: e.config.ApplyFault, Steps: &e.steps,
 		WriteUpload: func(offset int64, content []byte) error {
@@ -190,7 +195,9 @@ func (e *Engine) openWriter(g files.Generation, isNew bool) (*writer.Writer, err
 			}
 			return model.OfEnvironment(g.Upload().WritePart(e.config.Files, offset, content))
 		},
-		Wrote: func(bytes int64) {
+		Slow: &e.slow,
+		Wrote: func(bytes, size int64) {
+			e.disk.Promise(file, size)
 			e.written.Add(bytes)
 			e.writtenByAll.Add(bytes)
 		},
@@ -198,6 +205,8 @@ func (e *Engine) openWriter(g files.Generation, isNew bool) (*writer.Writer, err
 	if err != nil {
 		return nil, err
 	}
+	size, _ := w.Conn.Extent()
+	e.disk.Promise(file, size)
 	w.LostFiles, err = g.WatchFiles()
 	if err != nil {
 		return nil, errors.Join(err, w.Close())

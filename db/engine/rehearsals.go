@@ -7,17 +7,20 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/rehearsal"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
+	"github.com/rsqld/rsqld/raft"
 )
 
 // Rehearsals returns what executes long writes before they are proposed. It is for the internal packages of rsqld.
 func (e *Engine) Rehearsals() *rehearsal.Runner { return e.rehearsals }
 
+// WasSlow reports whether an entry is the newest one of the database that has taken as much time as a long write.
+func (e *Engine) WasSlow(index raft.Index) bool { return e.slow.Load() == uint64(index) }
+
 func (e *Engine) newRunner() *rehearsal.Runner {
 	return rehearsal.NewRunner(rehearsal.Config{
 		Writers: e.txns, Open: e.openUsable, BeforeBatch: e.beforeBatch, AgeAfter: e.nodeAge,
-		Failed:  func(err error) { e.noteDamage(e.generation.Load(), err) },
-		LogFile: func() string { return e.file() + "-wal" },
-		Temp:    &e.temp, MaxTempBytes: e.config.MaxTempBytes,
+		Failed:     func(err error) { e.noteDamage(e.generation.Load(), err) },
+		GuardSpace: e.guardSpace, Room: &e.room,
 		Limits: e.limits, Turns: e.rehearsalTurns, Counts: &e.rehearsed, Log: e.log,
 	})
 }
@@ -41,6 +44,7 @@ func (e *Engine) noteLongWrite(w *writer.Writer, first *model.Entry) {
 		e.rehearsed.Adopted.Add(1)
 	case first.Command.GetRehearsed() != nil:
 		e.rehearsed.Missed.Add(1)
+		e.guard.starved = e.guard.starved || e.rehearsals.LackedSpace()
 		e.activity.isLate.Store(true)
 	}
 }

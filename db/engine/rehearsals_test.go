@@ -283,6 +283,61 @@ func TestRoomOfTransactions(t *testing.T) {
 	}
 }
 
+// Long writes beside a read leave room for their checkpoint. One that is discarded returns its space.
+func TestRehearsalsBesideRead(t *testing.T) {
+	t.Parallel()
+	const disk, reserve, row = 20 << 20, 2 << 20, 4 << 20
+	e, l := openEngine(t, Config{Reserve: reserve}), newLog(t)
+	l.bootstrap(nil)
+	l.must(e, "create table t(n)")
+	pin, err := e.Pin(t.Context(), SessionValues{})
+	noError(t, err)
+	defer pin.Close()
+	e.disk.FreeSpace = func(string) (int64, error) { return disk - e.Size(), nil }
+	insert := fmt.Sprintf("insert into t values(zeroblob(%d))", row)
+	discarded := l.rehearse(e, insert)
+	noError(t, discarded.Outcome().Err)
+	discarded.Discard()
+	<-discarded.Ended()
+	l.withdraw()
+	if owed := e.set.Owed(); owed >= row {
+		t.Errorf("%d bytes are still promised", owed)
+	}
+	for rows := int64(1); rows <= 3; rows++ { // the third one ends the read
+		noError(t, l.rehearse(e, insert).Outcome().Err)
+		l.apply(e)
+		if log, err := e.room.LogSize(); err != nil || rows*row+log > disk-reserve {
+			t.Fatalf("%d rows beside a log of %d bytes: %v", rows, log, err)
+		}
+	}
+	r := l.rehearse(e, insert)
+	if <-r.Ended(); !errors.Is(r.Outcome().Err, ErrTrialSpace) {
+		t.Errorf("the fourth row: %v", r.Outcome().Err)
+	}
+	l.withdraw()
+	noError(t, l.rehearse(e, "drop table t").Outcome().Err)
+	l.apply(e)
+}
+
+// The limit of a database ends an endless write on each path.
+func TestLimitEndsEndlessWrite(t *testing.T) {
+	t.Parallel()
+	e, l := openEngine(t, Config{}), newLog(t)
+	l.bootstrap(map[string]string{SettingDatabaseBytes: "1048576"})
+	l.must(e, "create table t(n)")
+	e.disk.FreeSpace = func(string) (int64, error) { return DefaultReserve + 64<<20 - e.Size(), nil }
+	tried, err := l.try(t.Context(), e, endlessBlobs)
+	noError(t, err)
+	_, inTransaction := l.begin(e).try(endlessBlobs)
+	r := l.rehearse(e, endlessBlobs)
+	<-r.Ended()
+	for _, err := range []error{tried.Result.Err, inTransaction, r.Outcome().Err} {
+		if limit, is := errors.AsType[*LimitError](err); !is || limit.Setting != SettingDatabaseBytes {
+			t.Errorf("got %v", err)
+		}
+	}
+}
+
 // Halt ends an entry without a result.
 func TestHalt(t *testing.T) {
 	for _, text := range []string{endlessCount, "delete from t"} {

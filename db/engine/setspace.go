@@ -28,6 +28,9 @@ func (s *Set) Size() (bytes int64) {
 // Written returns the number of bytes that commits of all databases have written since the start.
 func (s *Set) Written() int64 { return s.root.writtenByAll.Load() }
 
+// Owed returns the bytes by which the files of the databases must still grow, for pages in their write-ahead logs.
+func (s *Set) Owed() int64 { return s.root.disk.Owed() }
+
 // Shrink calls Engine.Shrink for each open database. Closing has shrunk the others.
 func (s *Set) Shrink() (err error) {
 	for _, e := range s.Awake() {

@@ -68,13 +68,7 @@ func (e *Engine) logCrowds(h *txn.Hold) bool {
 		return false
 	}
 	free, err := e.disk.Free()
-	pages, fileBytes, ok := e.extent(h)
-	if err != nil || !ok {
-		// The node logs that it does not know its space, and the batch returns an error of the writer.
-		return false
-	}
-	growth := max(0, pages.All*sqlite.PageSize-fileBytes)
-	return logBytes > free-growth-e.config.Reserve
+	return err == nil && logBytes > free-e.config.Reserve // a node that cannot learn its space logs that
 }
 
 // Suspend makes Apply return why, until resume is called or a snapshot is installed. A node whose next entry fills the

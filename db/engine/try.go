@@ -65,7 +65,7 @@ func (e *Engine) tryOn(ctx context.Context, snapshot *sqlite.Conn, c *commandpb.
 		return nil, fmt.Errorf("taking a snapshot: %w", err)
 	}
 	defer func() { err = errors.Join(err, model.Exec(snapshot, "ROLLBACK")) }()
-	limit, fullErr := e.trialRoom()
+	limit, fullErr := e.room.TrialLimit(OnlyDeletes(c))
 	file, err := e.disk.CreateTemp()
 	if err != nil {
 		return nil, fmt.Errorf("trying a request: %w", err)
@@ -100,22 +100,6 @@ func (e *Engine) tryOn(ctx context.Context, snapshot *sqlite.Conn, c *commandpb.
 		t.Bytes = view.Written()
 	}
 	return t, errors.Join(err, w.Close())
-}
-
-// entrySpare is the disk space that a heavy entry leaves free for the log.
-const entrySpare = 4 << 20
-
-// trialRoom returns the maximum size of the pages that a trial may change, and the error for a larger one. The entry
-// writes its pages twice, to the write-ahead log and to the database file.
-func (e *Engine) trialRoom() (limit int64, full error) {
-	limit = e.State().Limits.MaxBytes
-	full = e.State().Limits.TooManyBytes()
-	if free, err := e.disk.Free(); err == nil && free < 2*limit+entrySpare {
-		limit = max(free-entrySpare, free/4) / 2 // a DELETE must be possible on a nearly full disk
-		full = fmt.Errorf("%w: %d MiB are free in %s, of which %d are reserved (limit disk.reserve)",
-			ErrTrialSpace, free>>20, e.config.Dir, e.config.Reserve>>20)
-	}
-	return limit, full
 }
 
 // runTrial executes a script with the writer of a view. Like a read, it takes turns, so that one core remains for

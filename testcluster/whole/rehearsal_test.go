@@ -1,6 +1,7 @@
 package whole
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -43,6 +44,8 @@ type stage struct {
 		left, delay atomic.Int64
 		full        atomic.Bool
 	}
+	// isShort makes all nodes report that only a part of their reserve is free.
+	isShort atomic.Bool
 }
 
 // onStage runs a test after which the table large must have so many rows, and all nodes the same feed.
@@ -70,6 +73,14 @@ func onStage(t *testing.T, database string, rows int, test func(*stage)) {
 func (s *stage) configure(node int, config *db.Config) {
 	inner, d := config.SQLFault, &s.disks[node]
 	config.Archive = s.store
+	space, reserve := config.DiskSpace, cmp.Or(config.DiskReserve, db.DefaultDiskReserve)
+	config.DiskSpace = func() (free, size int64, err error) {
+		free, size, err = space()
+		if s.isShort.Load() {
+			free = reserve / 3
+		}
+		return free, size, err
+	}
 	config.SQLFault = func(op sqlite.FaultOp, file string, offset int64, n int) int {
 		isOwn := strings.HasSuffix(file, "-wal") && filepath.IsAbs(file) == (s.database == "shop")
 		if op == sqlite.FaultWrite && isOwn && d.left.Add(-1) >= 0 {
@@ -96,11 +107,14 @@ func (s *stage) in(database string, n *Node) *Client {
 }
 
 // tenant returns a client of the user app, who may write in the database.
-func (s *stage) tenant() *Client {
-	results, err := collect(s.Admin().conn.Control(s.Context(), "user", "add", "app", "database="+s.database))
+func (s *stage) tenant() *Client { return s.tenantAt(s.voter()) }
+
+func (s *stage) tenantAt(n *Node) *Client {
+	admin := s.Client(s.Leader().number)
+	results, err := collect(admin.conn.Control(s.Context(), "user", "add", "app", "database="+s.database))
 	s.must(err)
 	time.Sleep(time.Second)
-	config := driver.Config{Token: results[0].rows[0][0].(string), Addresses: []string{s.voter().Address()}}
+	config := driver.Config{Token: results[0].rows[0][0].(string), Addresses: []string{n.Address()}}
 	client := s.newClient(driver.Config{Database: s.database})
 	client.connector = s.Connector(config)
 	client.open()
@@ -275,7 +289,9 @@ func TestLongWriteIsEnded(t *testing.T) {
 			return s.Admin().Control("user", "revoke", "leaked")
 		}, "lost rights"},
 		"the leader's disk": {"shop", migration, func(s *stage) error { return s.fill(s.Leader()) }, "disk is full"},
-		"a voter's disk":    {"shop", migration, func(s *stage) error { return s.fill(s.voter()) }, "disk is full: node"},
+		"the disks of a majority": {"shop", migration, func(s *stage) error {
+			return errors.Join(s.fill(s.voter()), s.fill(s.Node(s.voter().number%3+1)))
+		}, "disk is full: node"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onStage(t, test.database, 0, func(s *stage) {
@@ -362,6 +378,63 @@ func TestLateNode(t *testing.T) {
 	}
 }
 
+// Only a voter that rehearses delays a long write, for at most as long again. No limit of time counts this wait.
+func TestWaitForRehearsals(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		harm  func(*stage)
+		limit time.Duration
+	}{
+		"slow learner": {func(s *stage) { s.pace(20*time.Second, s.Node(4)) }, 3500 * time.Millisecond},
+		"slow voters": {func(s *stage) {
+			s.pace(9*time.Second, s.voter(), s.Node(s.voter().number%3+1))
+		}, 6500 * time.Millisecond},
+		"full voter": {func(s *stage) { s.disks[s.voter().number].full.Store(true) }, 3500 * time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onStage(t, "shop", 200, func(s *stage) {
+				s.must(s.Admin().Control("set", "sql.transaction_time=4s"))
+				client, writer := s.in("shop", s.Leader()), s.in("shop", s.Leader())
+				s.pace(3*time.Second, s.nodes...)
+				test.harm(s)
+				s.promptly(test.limit, func() error {
+					done, _ := client.background(longForms["script"]...)
+					time.Sleep(time.Second)
+					return errors.Join(writer.Exec("insert into small values(1)"), <-done)
+				})
+				s.disks[s.voter().number].full.Store(false)
+			})
+		})
+	}
+}
+
+// The scheduled consistency check is no waiting writer.
+func TestRoutineEndsNoLongWrite(t *testing.T) {
+	t.Parallel()
+	onStage(t, "default", 200, func(s *stage) {
+		s.must(s.Admin().Control("set", "sql.transaction_time=1s", "cluster.verify_interval=3s"))
+		time.Sleep(1500 * time.Millisecond)
+		s.pace(8*time.Second, s.nodes...)
+		done, _ := s.in(s.database, s.Leader()).background(longForms["script"]...)
+		s.must(<-done)
+		s.must(s.Admin().Control("set", "cluster.verify_interval="))
+	})
+}
+
+// The commit of a concurrent transaction is rehearsed if other writers have made its statements long.
+func TestGrownCommitIsRehearsed(t *testing.T) {
+	t.Parallel()
+	onStage(t, "shop", 0, func(s *stage) {
+		client, loader := s.in("shop", s.Leader()), s.in("shop", s.Leader())
+		s.must(loader.Exec("create table summary(pairs)"))
+		s.must(client.Exec("begin concurrent"))
+		s.must(client.Exec("insert into summary select count(*) from small x, small y where x.a < y.a"))
+		s.must(loader.Exec("insert into small select value from generate_series(1, 300)"))
+		s.must(client.Exec("commit"))
+		s.expectOutcomes(adopted, s.nodes...)
+	})
+}
+
 // A crash of any node at any time of a long write leaves one execution.
 func TestCrashDuringLongWrite(t *testing.T) {
 	t.Parallel()
@@ -393,7 +466,7 @@ func TestCrashDuringLongWrite(t *testing.T) {
 	}
 }
 
-// A long write that has another result on a spoiled copy gets no entry, and succeeds after the healing.
+// A long write that has another result on a spoiled copy succeeds, and the copy is healed.
 func TestLongWriteWithDifferentResults(t *testing.T) {
 	t.Parallel()
 	Run(t, Options{}, func(c *Cluster) {
@@ -404,15 +477,10 @@ func TestLongWriteWithDifferentResults(t *testing.T) {
 		client := c.ClientWith(driver.Config{Database: "shop"}, c.Leader().number)
 		write := driver.Request{Heavy: true, SQL: "with recursive c(i) as (select 1 union all select i + 1 from c " +
 			"limit 10000) update invoice set paid = (select count(*) from c) where state = '" + invoiceText + "'"}
-		before := c.Leader().db.Status().Raft.Last
 		_, err := client.execute(c.Context(), write)
-		if !strings.Contains(fmt.Sprint(err), "different results") || c.Leader().db.Status().Raft.Last != before {
-			c.Errorf("the write returns %v", err)
-		}
-		v.verify()
-		v.awaitWell()
-		_, err = client.execute(c.Context(), write)
 		c.must(err)
+		v.model["shop"] = account{paid: 10000}
+		v.awaitWell()
 	})
 }
 

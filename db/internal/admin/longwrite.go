@@ -27,5 +27,5 @@ func (c *caller) rehearsalPart(_ context.Context, _ raft.Term, args []string) (*
 }
 
 func (c *caller) rehearsalEnd(ctx context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
-	return &session.Table{}, c.admin.longWrites.AwaitEnd(ctx, args[0])
+	return &session.Table{}, c.admin.longWrites.AwaitEnd(ctx, args[0], c.session.Peer)
 }

@@ -75,9 +75,10 @@ func (m *Monitor) Check() wire.Space {
 	defer s.checking.Unlock()
 	now := UnknownSpace
 	applied, written := m.databases.Applied(), m.databases.Written() // before the space that these entries have used
+	owed := m.databases.Owed()
 	free, _, err := m.volume.Space()
 	if err == nil {
-		now = m.spaceWith(free)
+		now = m.spaceWith(free - owed)
 		now.Applied = uint64(applied)
 	} else if s.failed == nil {
 		m.log.Warn("the free disk space is unknown", "node", m.self.Node, "err", err)
@@ -98,18 +99,17 @@ func (m *Monitor) Check() wire.Space {
 	return now
 }
 
-// spaceWith returns the space of this node, whose disk has free bytes. The database files still have to grow for pages in
-// SQLite's write-ahead logs, which are therefore not free.
+// spaceWith returns the space of this node, whose disk has free bytes after all checkpoints.
 //
 // Unused pages of the database files are room for rows while the node has little space, and while half of the reserve is free:
 // a write-ahead log needs free space even if its database file does not grow.
 func (m *Monitor) spaceWith(free int64) wire.Space {
-	owed, reusable := m.space.unused.measure(m.databases.Awake(), m.space.level != enoughSpace)
-	free -= owed
 	s := wire.Space{Free: uint64(max(free, 1)), Reserve: uint64(m.diskReserve)}
 	room := free - m.diskReserve
 	if IsShort(s) && s.Free >= s.Reserve/2 {
-		room += reusable
+		room += m.space.unused.measure(m.databases.Awake())
+	} else {
+		m.space.unused = nil
 	}
 	s.Room = uint64(max(0, room))
 	return s

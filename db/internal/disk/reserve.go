@@ -19,7 +19,7 @@ import (
 // commands that are not SQL.
 //
 // A write of a few bytes can change many pages. If the largest ordinary script (sql.light_bytes) might not fit, the leader
-// therefore tries each script on a private view first (package session), and then knows how much space it needs. It also knows how
+// therefore tries each script on a private view first (package store), and then knows how much space it needs. It also knows how
 // much space each voter needs for entries that it has not applied yet (Reports.backlog).
 //
 // Only the leader checks this, before it proposes a command. Replicas execute each entry of the log regardless of their free
@@ -77,13 +77,19 @@ func (m *Monitor) haveSpace(d demand) bool {
 
 // HaveSpaceAhead reports whether many writes fit, so that they may run at the same time. bytes is the space that this needs.
 func (m *Monitor) HaveSpaceAhead() (bytes uint64, enough bool) {
-	bytes = writesAhead*uint64(m.space.largest.Load()) + pageCopies*m.databases.Default().LightBytes()
+	bytes = writesAhead*uint64(m.space.largest.Load()) + m.OrdinaryNeed()
 	return bytes, m.haveSpace(demand{bytes: bytes})
 }
 
-// WriteBytes returns the space for an entry of a size that changes so many bytes of pages.
-func WriteBytes(entry int, changed uint64) uint64 {
-	return writeCopies*uint64(entry) + pageCopies*changed
+// OrdinaryNeed returns the space for the pages of the largest ordinary script.
+func (m *Monitor) OrdinaryNeed() uint64 { return pageCopies * m.databases.Default().LightBytes() }
+
+// WriteBytes returns the space for an entry of a size, whose pages need so many bytes.
+func WriteBytes(entry int, need uint64) uint64 { return writeCopies*uint64(entry) + need }
+
+// Fits reports whether a member has the space for a write.
+func Fits(s wire.Space, bytes uint64, usesReserve bool) bool {
+	return demand{bytes, usesReserve}.fits(s)
 }
 
 // CheckSpace returns an error if too few voters have disk space for a command that writes about so many bytes. reserved

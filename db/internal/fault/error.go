@@ -29,6 +29,8 @@ type Error struct {
 	// and does not show the result of an earlier one. For an error within a transaction, it includes the entries that the
 	// transaction has seen.
 	Index raft.Index
+	// Seen is an index up to which the error may show entries, although none of them has it. See Session.ErrorFrame.
+	Seen raft.Index
 	// Unprepared reports that SQLite could not prepare the statement, so that nothing was proposed.
 	Unprepared bool
 	// Repeatable reports that the outcome is unknown and that the same write, with the same session and number, may be

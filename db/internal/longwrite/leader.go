@@ -2,7 +2,9 @@ package longwrite
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -18,6 +20,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
+	"github.com/rsqld/rsqld/transport/wire"
 )
 
 const (
@@ -25,8 +28,6 @@ const (
 	partBytes = 1 << 20
 	// retryTime is the time after which a node that did not answer is asked again.
 	retryTime = 250 * time.Millisecond
-	// slowestMember is how many times longer than the leader a majority may take, before default timeouts apply.
-	slowestMember = 10
 )
 
 // Config contains what a Coordinator depends on.
@@ -34,6 +35,7 @@ type Config struct {
 	Cluster   *cluster.Cluster
 	Connected func(raft.ID) bool
 	Databases *engine.Set
+	Disk      *disk.Monitor
 	Life      *task.Lifetime
 	Log       *slog.Logger
 	Replica   *replica.Replica
@@ -58,7 +60,14 @@ type Write struct {
 	whole Part
 	own   *rehearsal.Rehearsal
 	tally tally
-	ended chan struct{}
+	// spaces contains the disk space that the members had before the write, which may use their reserves.
+	spaces      map[raft.ID]wire.Space
+	usesReserve bool
+	// rehearsing contains the raft.ID of each member that has begun.
+	rehearsing sync.Map
+	// lasts ends with End.
+	lasts context.Context
+	end   context.CancelFunc
 }
 
 // Lead begins to rehearse an encoded command on this node. The caller keeps all other entries of the database out of
@@ -74,15 +83,20 @@ func (co *Coordinator) Lead(e *engine.Engine, data []byte, user share.User) (*Wr
 		return nil, err
 	}
 	w := &Write{
-		coordinator: co, id: strconv.FormatUint(c.Seed, 16), own: own, ended: make(chan struct{}),
+		coordinator: co, id: strconv.FormatUint(c.Seed, 16), own: own,
+		spaces: make(map[raft.ID]wire.Space), usesReserve: usesReserve,
 		whole: Part{
 			After: max(co.config.Replica.Applied(), e.Applied()), User: user.Name(), Size: len(data), Content: data,
 		},
 		tally: tally{
-			members: co.config.Replica.Status().Configuration, leader: co.config.Self, usesReserve: usesReserve,
+			members: co.config.Replica.Status().Configuration, leader: co.config.Self, connected: co.config.Connected,
 			reports: make(map[raft.ID]Report),
 		},
 	}
+	for _, id := range w.tally.others() {
+		w.spaces[id] = co.config.Disk.SpaceOf(id)
+	}
+	w.lasts, w.end = context.WithCancel(co.config.Life.Context())
 	co.led.Store(w.id, w)
 	co.follow(w.id, own)
 	return w, nil
@@ -92,11 +106,9 @@ func (co *Coordinator) Lead(e *engine.Engine, data []byte, user share.User) (*Wr
 // entry may be proposed. Default timeouts do not end it while the write makes progress.
 func (w *Write) Await(ctx context.Context) (rehearsal.Outcome, *fault.Error) {
 	config, began := &w.coordinator.config, time.Now()
-	asking, stop := context.WithCancel(config.Life.Context())
-	defer stop()
 	answers := make(chan answer)
 	for _, id := range w.tally.others() {
-		config.Life.Go(func() { w.ask(asking, id, answers) })
+		config.Life.Go(func() { w.ask(w.lasts, id, answers) })
 	}
 	if failed := w.awaitOwn(ctx, answers); failed != nil {
 		return rehearsal.Outcome{}, failed
@@ -106,8 +118,15 @@ func (w *Write) Await(ctx context.Context) (rehearsal.Outcome, *fault.Error) {
 		return own, nil
 	}
 	w.tally.reports[config.Self] = reportOf(own)
-	return own, w.awaitOthers(ctx, answers, began)
+	if failed := w.awaitVoters(ctx, answers, time.Since(began)); failed != nil {
+		return own, failed
+	}
+	w.judgeSpace(own.Need)
+	return own, w.tally.refusal()
 }
+
+// IsComputed reports whether this node has finished, so that the write only waits for others.
+func (w *Write) IsComputed() bool { return task.IsClosed(w.own.Finished()) }
 
 // answer is the Report of a member.
 type answer struct {
@@ -141,7 +160,7 @@ func (w *Write) awaitOwn(ctx context.Context, answers <-chan answer) *fault.Erro
 			return nil
 		case a := <-answers:
 			w.tally.reports[a.from] = a.report
-			if failed := w.tally.lackOfSpace(); failed != nil {
+			if failed := w.tally.refusal(); failed != nil {
 				return failed
 			}
 		case <-ctx.Done():
@@ -150,29 +169,42 @@ func (w *Write) awaitOwn(ctx context.Context, answers <-chan answer) *fault.Erro
 	}
 }
 
-// awaitOthers waits until a majority has finished, and all other connected members have finished or had as long again.
-func (w *Write) awaitOthers(ctx context.Context, answers <-chan answer, began time.Time) *fault.Error {
-	took := func() time.Duration { return max(time.Since(began), model.LongTime) }
-	patience := slowestMember * took()
-	defer task.Extend(ctx, func() bool { return time.Since(began) < patience })()
-	var overdue <-chan time.Time
-	for {
-		hasMajority, failed := w.tally.decide()
-		if failed != nil || hasMajority && !w.tally.awaits(w.coordinator.config.Connected) {
-			return failed
-		}
-		if hasMajority && overdue == nil {
-			overdue = time.After(took())
-			defer task.Extend(ctx, func() bool { return true })()
-		}
+// awaitVoters gives the voters that are rehearsing as much time again as this node has taken. One that finishes after
+// the commit applies no other entry until then. The wait never makes the write miss its deadline.
+func (w *Write) awaitVoters(ctx context.Context, answers <-chan answer, took time.Duration) *fault.Error {
+	defer task.Extend(ctx, func() bool { return true })()
+	patience := max(took, model.LongTime)
+	if deadline, has := task.FixedDeadline(ctx); has {
+		patience = min(patience, time.Until(deadline)/2)
+	}
+	overdue, recheck := time.After(patience), time.Tick(model.LongTime)
+	hadTimeToBegin := false
+	isAwaited := func(id raft.ID) bool {
+		_, hasBegun := w.rehearsing.Load(id)
+		return hasBegun || !hadTimeToBegin
+	}
+	for w.tally.refusal() == nil && slices.ContainsFunc(w.tally.silent(), isAwaited) {
 		select {
 		case a := <-answers:
 			w.tally.reports[a.from] = a.report
-		case <-time.After(retryTime): // a member may have lost its connection
+		case <-recheck: // a voter may also have lost its connection
+			hadTimeToBegin = true
 		case <-overdue:
 			return nil
 		case <-ctx.Done():
 			return fault.Ended(ctx)
+		}
+	}
+	return nil
+}
+
+// judgeSpace adds a report for each voter without a result whose disk is too small for the write.
+func (w *Write) judgeSpace(need uint64) {
+	for id, s := range w.spaces {
+		if r := w.tally.reports[id]; r.Hash == "" && !r.Filled && s.Free > 0 && !disk.Fits(s, need, w.usesReserve) {
+			w.tally.reports[id] = Report{Filled: true, Failure: fmt.Sprintf(
+				"the write needs %s, but %s are free, of which %s are reserved (limit disk.reserve)",
+				disk.SizeText(need), disk.SizeText(s.Free), disk.SizeText(s.Reserve))}
 		}
 	}
 }
@@ -184,7 +216,7 @@ func (w *Write) Discard() { w.own.Discard() }
 // outcome.
 func (w *Write) End() {
 	w.coordinator.led.Delete(w.id)
-	close(w.ended)
+	w.end()
 }
 
 // Part is the row of the verb rehearsal.
@@ -211,14 +243,15 @@ func (co *Coordinator) Part(id string, offset uint64) (Part, *fault.Error) {
 	return p, nil
 }
 
-// AwaitEnd waits while this node leads a write.
-func (co *Coordinator) AwaitEnd(ctx context.Context, id string) *fault.Error {
+// AwaitEnd waits while this node leads a write. A member calls it as soon as it rehearses.
+func (co *Coordinator) AwaitEnd(ctx context.Context, id string, member raft.ID) *fault.Error {
 	w, isLed := co.led.Load(id)
 	if !isLed {
 		return nil
 	}
+	w.(*Write).rehearsing.Store(member, nil)
 	select {
-	case <-w.(*Write).ended:
+	case <-w.(*Write).lasts.Done():
 		return nil
 	case <-ctx.Done():
 		return fault.Ended(ctx)

@@ -28,7 +28,7 @@ func (co *Coordinator) Join(ctx context.Context, id string) (Report, *fault.Erro
 	}
 	r, err := co.start(ctx, id, whole)
 	if err != nil {
-		return Report{Failure: err.Error()}, nil
+		return reportOf(rehearsal.Outcome{Err: err}), nil
 	}
 	select {
 	case <-r.Finished():
@@ -121,7 +121,7 @@ func (co *Coordinator) outlast(ctx context.Context, id string) bool {
 	ctx, cancel := cl.WhileLeads(ctx, leader)
 	defer cancel()
 	if leader == co.config.Self {
-		return co.AwaitEnd(ctx, id) == nil && cl.CatchUp(ctx) == nil
+		return co.AwaitEnd(ctx, id, leader) == nil && cl.CatchUp(ctx) == nil
 	}
 	return cl.Tell(ctx, leader, "rehearsal_end", id) == nil && cl.CatchUp(ctx) == nil
 }

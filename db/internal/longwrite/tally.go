@@ -1,6 +1,7 @@
 package longwrite
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -24,21 +25,20 @@ type Report struct {
 
 func reportOf(o rehearsal.Outcome) Report {
 	if o.Err != nil {
-		return Report{Failure: o.Err.Error(), Filled: engine.Full(o.Err)}
+		return Report{Failure: o.Err.Error(), Filled: rehearsal.LacksSpace(o.Err)}
 	}
 	return Report{Hash: strconv.FormatUint(o.Hash, 16)}
 }
 
-// tally decides by the reports of the members whether a long write gets an entry.
+// tally decides by the reports of the voters whether a long write gets an entry.
 //
-// A member that cannot take part, for example because it lags or its file is damaged, is like one that is down: a
-// majority suffices. But the entry must not harm a member that is well, by giving it other rows or filling its disk.
+// It is no second quorum. A member without a rehearsal executes the entry, and one with another result is healed. The
+// write is refused only if the reports show that no majority can have the result of the leader.
 type tally struct {
-	members raft.Configuration
-	leader  raft.ID
-	// usesReserve reports that the write may free space, so that a full disk must not prevent it.
-	usesReserve bool
-	reports     map[raft.ID]Report
+	members   raft.Configuration
+	leader    raft.ID
+	connected func(raft.ID) bool
+	reports   map[raft.ID]Report
 }
 
 // others returns the members without the leader.
@@ -46,53 +46,47 @@ func (t *tally) others() []raft.ID {
 	return slices.DeleteFunc(slices.Clone(t.members.Members()), func(id raft.ID) bool { return id == t.leader })
 }
 
-// decide reports whether a majority has the result of the leader, or returns why the write gets no entry.
-func (t *tally) decide() (hasMajority bool, _ *fault.Error) {
-	if failed := t.lackOfSpace(); failed != nil {
-		return false, failed
-	}
+// silent returns the connected voters that have not reported.
+func (t *tally) silent() []raft.ID {
+	return slices.DeleteFunc(t.others(), func(id raft.ID) bool {
+		_, hasReported := t.reports[id]
+		return hasReported || !t.members.Voter(id) || !t.connected(id)
+	})
+}
+
+// differs reports whether a member and the leader have finished with different results.
+func (t *tally) differs(id raft.ID) bool {
+	own, theirs := t.reports[t.leader].Hash, t.reports[id].Hash
+	return own != "" && theirs != "" && own != theirs
+}
+
+// refusal returns why the write gets no entry, or nil.
+func (t *tally) refusal() *fault.Error {
 	var failures []string
+	var harm *fault.Error // the entry would stop a voter
 	for _, id := range t.others() {
 		switch r := t.reports[id]; {
+		case !t.members.Voter(id):
+		case t.differs(id):
+			harm = fault.Denied("the write has changed nothing, because the nodes %d and %d have different "+
+				"results for it: `rsqld verify` finds and heals a wrong copy", t.leader, id)
+		case r.Filled:
+			harm = fault.FromEngine(engine.ErrTrialSpace)
+			harm.Message = fmt.Sprintf("%snode %d: %s", fault.FullText, id, r.Failure)
 		case r.Failure != "":
 			failures = append(failures, fmt.Sprintf("node %d: %s", id, r.Failure))
-		case r.Hash != "" && r.Hash != t.reports[t.leader].Hash:
-			return false, fault.Denied("the write has changed nothing, because the nodes %d and %d have different "+
-				"results for it: `rsqld verify` finds and heals a wrong copy", t.leader, id)
 		}
 	}
-	result := quorum.Joint[raft.ID]{Incoming: t.members.Voters, Outgoing: t.members.Outgoing}.Tally(t.answerOf)
-	if result == quorum.Lost {
-		return false, fault.Busy("too few voters can execute the write now; " + strings.Join(failures, "; "))
-	}
-	return result == quorum.Won, nil
-}
-
-func (t *tally) answerOf(id raft.ID) quorum.Answer {
-	switch r, has := t.reports[id]; {
-	case !has:
-		return quorum.Silent
-	case r.Hash == "":
-		return quorum.Refused
-	}
-	return quorum.Granted
-}
-
-// lackOfSpace returns an error if the write does not fit on the disk of a voter.
-func (t *tally) lackOfSpace() *fault.Error {
-	for _, id := range t.others() {
-		if r := t.reports[id]; r.Filled && t.members.Voter(id) && !t.usesReserve {
-			failed := fault.FromEngine(engine.ErrTrialSpace)
-			failed.Message = fmt.Sprintf("%snode %d: %s", fault.FullText, id, r.Failure)
-			return failed
+	voters := quorum.Joint[raft.ID]{Incoming: t.members.Voters, Outgoing: t.members.Outgoing}
+	result := voters.Tally(func(id raft.ID) quorum.Answer {
+		// A voter that is down cannot take the place of one that the entry stops.
+		if t.reports[id].Failure != "" || t.differs(id) || harm != nil && id != t.leader && !t.connected(id) {
+			return quorum.Refused
 		}
-	}
-	return nil
-}
-
-// awaits reports whether a connected member has not reported yet.
-func (t *tally) awaits(isConnected func(raft.ID) bool) bool {
-	return slices.ContainsFunc(t.others(), func(id raft.ID) bool {
-		return t.answerOf(id) == quorum.Silent && isConnected(id)
+		return quorum.Granted
 	})
+	if result == quorum.Won {
+		return nil
+	}
+	return cmp.Or(harm, fault.Busy("too few voters can execute the write now; "+strings.Join(failures, "; ")))
 }

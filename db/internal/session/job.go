@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/policy"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// A change of the schema and a check of the database take as long as the database is large, and cannot be done in parts.
+// A change of the schema, the maintenance of a full-text index and a check of the database take as long as the database
+// is large, and cannot be done in parts.
 // Unless its user is confined, no default timeout ends it. Before execution version 5, where all databases wait for a
 // write, this holds only for administrators. Only their reads are exempt from sql.reader_timeout.
 
@@ -55,16 +57,14 @@ func kindOf(statements []*sqlpb.Statement) (kind jobKind) {
 // script may have a million.
 func kindOfStatement(statement string) jobKind {
 	switch keyword := sqltext.First(statement); {
-	case keyword.Is("create", "alter", "drop", "reindex", "analyze"), keyword.Is("pragma") && pragmaName(statement) == "optimize":
+	case keyword.Is("create", "alter", "drop", "reindex", "analyze"), keyword.Is("pragma") && pragmaName(statement) == "optimize",
+		keyword.Is("insert") && policy.MaintainsIndex(statement):
 		return schemaJob
 	case keyword.Is("pragma") && slices.Contains(checks, pragmaName(statement)), keyword.Is("select") && selectsCheck(statement):
 		return checkJob
 	}
 	return noJob
 }
-
-// changesSchema reports whether a statement changes the schema, its indexes or its statistics.
-func changesSchema(statement string) bool { return kindOfStatement(statement) == schemaJob }
 
 // selectsCheck reports whether a query uses the table-valued function of one of the checks.
 func selectsCheck(statement string) bool {
@@ -107,11 +107,11 @@ func (s *Session) IsConfined() bool {
 	return bound != "" && s.server.databases.Confines(bound)
 }
 
-// adviseLongJobs completes the error of a read or a trial that has exceeded its time although it would be a job, if the user were not
+// adviseLongJobs completes the error of a read that has exceeded its time although it would be a job, if the user were not
 // confined.
 func (e *execution) adviseLongJobs(err error) error {
 	s := e.session
-	isLate := errors.Is(err, engine.ErrReaderTimeout) || errors.Is(err, engine.ErrTrialTimeout)
+	isLate := errors.Is(err, engine.ErrReaderTimeout)
 	if !isLate || s.Role() < identity.RoleAdmin || !s.IsConfined() || kindOf(e.request.Statements) == noJob {
 		return err
 	}

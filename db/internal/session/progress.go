@@ -77,6 +77,16 @@ func (s *Session) Enter(stage Stage) (leave func()) {
 	return func() { r.swap(before) }
 }
 
+// ShowTrial implements store.Author.
+func (s *Session) ShowTrial(steps func() int64) (end func()) {
+	return s.Enter(countedStage("trying on the leader", steps))
+}
+
+// ShowEntry implements store.Author.
+func (s *Session) ShowEntry(steps int64) (end func()) {
+	return s.Enter(s.server.entryStage("executing on all nodes", steps))
+}
+
 // entryStage returns the stage in which this node executes a long entry, which has about so many steps unless total is 0.
 func (sv *Server) entryStage(name string, total int64) Stage {
 	return func() *sqlpb.Progress {

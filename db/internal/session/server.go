@@ -11,7 +11,6 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/access"
 	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/pipe"
@@ -34,7 +33,6 @@ type Config struct {
 	Cluster   *cluster.Cluster
 	ClusterID identity.Cluster
 	Databases *engine.Set
-	Disk      *disk.Monitor
 	Life      *task.Lifetime
 	Log       *slog.Logger
 	Measured  *measure.Counters
@@ -59,7 +57,6 @@ type Server struct {
 	cluster   *cluster.Cluster
 	clusterID identity.Cluster
 	databases *engine.Set
-	disk      *disk.Monitor
 	life      *task.Lifetime
 	log       *slog.Logger
 	measured  *measure.Counters
@@ -78,16 +75,13 @@ type Server struct {
 	open registry
 	// announced is the roster at the last call of AnnounceMembers.
 	announced []*sqlpb.Member
-	// heavy contains the statements that have exceeded the budget of an ordinary entry, and lightScans those that scan only
-	// small tables.
-	heavy, lightScans textSet
 }
 
 // New returns a Server. It starts no goroutine.
 func New(c Config) *Server {
 	return &Server{
 		access: c.Access, clock: c.Clock, cluster: c.Cluster, clusterID: c.ClusterID, databases: c.Databases,
-		disk: c.Disk, life: c.Life, log: c.Log, measured: c.Measured, memory: c.Memory, onControl: c.OnControl,
+		life: c.Life, log: c.Log, measured: c.Measured, memory: c.Memory, onControl: c.OnControl,
 		progress: c.Progress, replica: c.Replica, self: c.Self, stores: c.Stores, tracer: c.Tracer, version: c.Version,
 		maxStatements: c.MaxStatements, slowStatement: c.SlowStatement,
 	}

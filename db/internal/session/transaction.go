@@ -68,6 +68,9 @@ func (s *Session) doneTransaction(id uint64, index raft.Index) *sqlpb.ServerFram
 func (s *Session) ErrorFrame(id uint64, failed *fault.Error) *sqlpb.ServerFrame {
 	frame := fault.Frame(id, failed)
 	frame.GetError().Transaction = s.state()
+	if failed.Class == sqlpb.Class_CLASS_SQL { // it may tell that a row or a column exists
+		frame.GetError().Seen = uint64(max(failed.Seen, s.engine.Applied()))
+	}
 	return frame
 }
 

@@ -32,7 +32,7 @@ func (e *execution) write(ctx context.Context, term raft.Term, values *engine.Se
 		return failed
 	}
 	defer free()
-	result, failed := e.proposeScript(ctx, term, command)
+	result, failed := e.submit(ctx, term, command)
 	if failed != nil {
 		return failed
 	}
@@ -45,6 +45,33 @@ func (e *execution) write(ctx context.Context, term raft.Term, values *engine.Se
 	e.steps += result.Steps
 	usage.AddScanned(ctx, result.Scanned)
 	return e.answer(result)
+}
+
+// submit lets the store execute a command, and returns the result for the client.
+func (e *execution) submit(ctx context.Context, term raft.Term, c *commandpb.Command) (*engine.Result, *fault.Error) {
+	s := e.session
+	w := s.store.Write(ctx, term, store.Script{
+		Author: s, Command: c, Heavy: e.request.Heavy || s.heavy, Repeated: e.request.Repeated,
+		Scans: e.scans, ChangesSchema: kindOf(c.GetScript().Statements) == schemaJob,
+	})
+	s.heavy = w.IsHeavy
+	e.waited += w.Waited
+	if !w.HasNoEntry || !e.request.Repeated || e.request.Seq == 0 || e.done > 0 || ctx.Err() != nil {
+		return w.Result, w.Failed
+	}
+	// An earlier attempt may have been executed. Its result is then the answer.
+	cause := w.Failed
+	if cause == nil {
+		cause = fault.FromEntry(w.Result)
+	}
+	if cause.NotExecuted() {
+		return w.Result, w.Failed
+	}
+	if earlier, failed := e.resolveRepeated(ctx, term, cause); failed != cause || w.Result == nil {
+		return earlier, failed
+	}
+	w.Result.Index = cause.Index // the result has the counters and pragmas that a failed entry would leave
+	return w.Result, nil
 }
 
 // digest returns the hash of the request. With the request's number it identifies a repeated request.

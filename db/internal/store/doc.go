@@ -3,9 +3,10 @@
 // A [Store] works on the leader, for one database. It holds the write lock, which single writes share and a transaction ([Tx])
 // has alone. It stamps each command, checks the disk space, releases the lock when the command has its place in the order of the
 // log, and waits until the entry is applied. Its [Uploads] restores a file. A long write has the lock alone while
-// all nodes execute it, and is proposed afterwards ([Store.ProposeLong]).
+// all nodes execute it, and is proposed afterwards. Only this package chooses the path of a write, see path.go.
 //
-// A session executes its requests in a transaction with [Tx.Run] and [Tx.Prepare], and receives the results in a [Sink].
+// A session executes a script with [Store.Write]. In a transaction it calls [Tx.Run] and [Tx.Prepare], and receives the
+// results in a [Sink].
 //
 // [Stores] contains the Store of each database that is in use. It proposes the commands about the cluster, and takes the locks
 // of several databases for the changes that affect them. An [Upgrader] changes the execution version.

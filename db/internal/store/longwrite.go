@@ -22,9 +22,9 @@ import (
 // Rehearses reports whether the execution version in use has long writes, see package longwrite.
 func (st *Store) Rehearses() bool { return model.RehearsedWrites.In(st.engine.Execution()) }
 
-// ProposeLong is ProposeChanges for a script that takes long. A result without an index is that of a script that has
+// proposeLong is proposeChanges for a script that takes long. A result without an index is that of a script that has
 // failed and has no entry.
-func (st *Store) ProposeLong(
+func (st *Store) proposeLong(
 	ctx context.Context, term raft.Term, owner Owner, c *commandpb.Command,
 ) (_ *engine.Result, waited time.Duration, _ *fault.Error) {
 	ctx, cancel := st.cluster.Bounded(ctx)
@@ -116,7 +116,9 @@ func (st *Store) awaitRehearsals(
 			if !st.leads(term) {
 				interrupt(errDeposed)
 			}
-			st.checkTime(h)
+			if !w.IsComputed() {
+				st.checkTime(h)
+			}
 			if _, ended := task.Pause(running, overtimeCheck, changed); ended != nil {
 				return
 			}

@@ -16,18 +16,23 @@ const (
 	ofRevocation
 )
 
-type operatorKey struct{}
+type pressureKey struct{}
 
 // ForOperator returns the context for a command of an operator. Unlike other writers, and unlike the routine work of a
 // node, it does not wait for a tenant's migration beyond sql.transaction_time.
 func ForOperator(ctx context.Context) context.Context {
-	return context.WithValue(ctx, operatorKey{}, true)
+	return context.WithValue(ctx, pressureKey{}, ofOperator)
+}
+
+// ForRoutine returns the context for work of the node that can be done later. It ends no transaction or long write.
+func ForRoutine(ctx context.Context) context.Context {
+	return context.WithValue(ctx, pressureKey{}, noPressure)
 }
 
 // pressureOf returns the pressure of a request that waits for a write lock.
 func pressureOf(ctx context.Context) pressure {
-	if ctx.Value(operatorKey{}) != nil {
-		return ofOperator
+	if p, has := ctx.Value(pressureKey{}).(pressure); has {
+		return p
 	}
 	return ofWriter
 }

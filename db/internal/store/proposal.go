@@ -21,9 +21,9 @@ import (
 type submission struct {
 	term    raft.Term
 	command *commandpb.Command
-	// changed is the size in bytes of the pages that it may change. free is the disk space in bytes that enough voters are
-	// known to have, or 0.
-	changed, free uint64
+	// need is the disk space in bytes for the pages that it may change, see room.Need. free is the space that enough voters
+	// are known to have, or 0.
+	need, free uint64
 	// alone reports that the caller keeps transactions out until the entry is applied.
 	alone bool
 	// lost is called if the outcome of the entry is unknown. It may be nil, and must not block.
@@ -117,7 +117,7 @@ func (st *Store) queue(ctx context.Context, s submission) (proposal, *fault.Erro
 		return proposal{}, failed
 	}
 	reserved, noRoom := false, st.replica.RoomErr() != nil
-	if bytes := disk.WriteBytes(len(data), s.changed); bytes > s.free || noRoom {
+	if bytes := disk.WriteBytes(len(data), s.need); bytes > s.free || noRoom {
 		if reserved, failed = st.disk.CheckSpace(c, bytes); failed != nil {
 			return proposal{}, failed
 		}

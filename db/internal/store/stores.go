@@ -74,7 +74,8 @@ type shared struct {
 	// alone until it is applied. Therefore no commit of a user follows the user's revocation, in any database.
 	rightsLock fairLock
 	// writes limits the entries of bound users that are not applied yet. See awaitShare.
-	writes *share.Pool
+	writes    *share.Pool
+	predictor predictor
 }
 
 // Stores contains the Store of each database that this node has used since its start.

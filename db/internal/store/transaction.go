@@ -11,6 +11,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
@@ -207,7 +208,9 @@ func (t *Tx) finish(ctx context.Context) (steps *commandpb.Transaction, failed *
 		}
 	}
 	t.setCommitting(true)
+	finished := task.Extend(ctx, t.isWriting)
 	steps, err := t.body.Finish(ctx)
+	finished()
 	if err == nil && steps != nil {
 		t.isLocked = false
 		return steps, nil
@@ -239,7 +242,7 @@ func (t *Tx) submit(ctx context.Context, c *commandpb.Command) (*engine.Result, 
 	}
 	_, enough := st.disk.HaveSpaceAhead()
 	alone := t.body.IsLarge() || !enough || !st.engine.Pipelines()
-	return st.submit(ctx, submission{term: t.term, command: c, changed: t.body.Changed(), alone: alone}, func() {
+	return st.submit(ctx, submission{term: t.term, command: c, need: txn.NeedOf(t.body), alone: alone}, func() {
 		st.rightsLock.leave()
 		st.writeLock.release(h)
 	})

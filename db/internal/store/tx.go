@@ -176,7 +176,9 @@ func (t *Tx) effort() txn.Effort {
 }
 
 // isLong reports whether the transaction is a long write, whose commit all nodes rehearse.
-func (t *Tx) isLong() bool { return t.effort().IsLong && t.store.Rehearses() }
+func (t *Tx) isLong() bool {
+	return t.effort().IsLong && evidence{rehearses: t.store.Rehearses(), isLong: true}.next() == rehearsed
+}
 
 // isWriting reports whether a statement of a long write makes progress.
 func (t *Tx) isWriting() bool {

@@ -121,7 +121,7 @@ func (ss *Stores) vacuumShort(ctx context.Context, s *shortage) (more bool) {
 	}
 	st, failed := ss.Of(id)
 	if failed == nil {
-		_, _, failed = st.vacuumer.step(ctx, st, term)
+		_, _, failed = st.vacuumer.step(ForRoutine(ctx), st, term)
 	}
 	if failed != nil && ctx.Err() == nil {
 		ss.log.Debug("cannot return unused pages to the file system", "node", ss.self.Node, "err", failed)

@@ -2,107 +2,158 @@ package store
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
+	"errors"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/db/internal/disk"
+	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/engine/room"
 	"github.com/rsqld/rsqld/db/internal/fault"
-	"github.com/rsqld/rsqld/db/internal/share"
+	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
-	"github.com/rsqld/rsqld/transport/wire"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// Propose adds the database, the time and the seed to a command, proposes it in term, and returns its result after this node has
-// applied it. Errors are those of ProposalError. The error of an applied command is in its result.
-func (st *Store) Propose(ctx context.Context, term raft.Term, c *commandpb.Command) (*engine.Result, *fault.Error) {
-	result, _, failed := st.ProposeChanges(ctx, term, c, 0)
+// Script is a write outside of a transaction.
+type Script struct {
+	Author  Author
+	Command *commandpb.Command
+	// Heavy reports that the client or its last write suggests a trial.
+	Heavy bool
+	// Scans reports that a statement reads a whole table, and ChangesSchema that one changes tables or indexes.
+	Scans, ChangesSchema bool
+	// Repeated reports that an earlier attempt may have been executed.
+	Repeated bool
+}
+
+// Author is the session of a Script.
+type Author interface {
+	Owner
+	// ShowTrial and ShowEntry report the progress of a trial, and of an entry with about so many steps, until end.
+	ShowTrial(steps func() int64) (end func())
+	ShowEntry(steps int64) (end func())
+	// RecoverPanic calls f, and ends the session if f panics.
+	RecoverPanic(f func() error) error
+}
+
+// Written is the outcome of a Script. It has either a Result or an error.
+type Written struct {
+	Result *engine.Result
+	Failed *fault.Error
+	// HasNoEntry reports a failure in a trial or a rehearsal, which does not prevent an earlier attempt from succeeding.
+	// A Result then has no index.
+	HasNoEntry bool
+	// IsHeavy reports that an ordinary entry is not enough, as far as is known.
+	IsHeavy bool
+	// Waited is the time for which it has waited for other writers.
+	Waited time.Duration
+}
+
+// Write executes a script on this node, which is the leader of term. See path.go.
+func (st *Store) Write(ctx context.Context, term raft.Term, s Script) Written {
+	w := write{Script: s, store: st, term: term}
+	w.IsHeavy, w.known.isSuspect = s.Heavy, st.predictor.suspects(st.engine.ID(), &s, st.engine.Size)
+	if w.known.next() == ordinary {
+		w.proposeOrdinary(ctx)
+	}
+	if w.isOpen() {
+		defer st.BeginJob()()
+	}
+	for w.isOpen() {
+		w.known.rehearses = st.Rehearses()
+		switch w.known.next() {
+		case trial:
+			w.try(ctx)
+		case budgeted:
+			w.proposeBudgeted(ctx, w.tried.Budget)
+		case rehearsed:
+			w.rehearse(ctx)
+		default:
+			w.retry(ctx)
+		}
+	}
+	return w.Written
+}
+
+// write is a call of Write. Each of its steps gives it an outcome, or adds to what is known.
+type write struct {
+	Script
+	Written
+	store *Store
+	term  raft.Term
+	known evidence
+	tried *engine.Trial
+}
+
+func (w *write) isOpen() bool { return w.Result == nil && w.Failed == nil }
+
+// refuse ends a write that has no entry.
+func (w *write) refuse(failed *fault.Error) { w.Failed, w.HasNoEntry = failed, true }
+
+// propose proposes the command as an entry whose pages need so much space.
+func (w *write) propose(ctx context.Context, need uint64) (*engine.Result, *fault.Error) {
+	result, waited, failed := w.store.proposeChanges(ctx, w.term, w.Command, need)
+	w.Waited += waited
 	return result, failed
 }
 
-// ProposeChanges is propose for a command that changes pages with up to so many bytes. It also returns how long the command
-// waited for other writers.
-func (st *Store) ProposeChanges(ctx context.Context, term raft.Term, c *commandpb.Command, changed uint64) (_ *engine.Result, waited time.Duration, _ *fault.Error) {
-	ctx, cancel := st.cluster.Bounded(ctx)
-	defer cancel()
-	began, s := time.Now(), submission{term: term, command: c, changed: changed}
-	var leave func()
-	failed := st.awaitVersion(ctx, term, c)
-	if failed == nil {
-		failed = st.awaitShare(ctx, &s)
+func (w *write) proposeOrdinary(ctx context.Context) {
+	st := w.store
+	result, failed := w.propose(ctx, st.disk.OrdinaryNeed())
+	if failed != nil && failed.NoSpace { // for the largest ordinary script: the trial shows how much this one needs
+		w.known.isSuspect = true
+		return
 	}
-	if failed == nil {
-		leave, failed = st.enterWrite(ctx, &s)
-	}
-	if failed == nil {
-		if failed = st.cluster.AwaitLongEntry(ctx); failed != nil { // one that does not hold the lock, such as a former leader's
-			leave()
-		}
-	}
-	waited = time.Since(began)
-	st.measured.Waits.AddTime(waited)
 	if failed != nil {
-		s.end()
-		return nil, waited, failed
+		w.Failed = failed
+		return
 	}
-	result, failed := st.submit(ctx, s, leave)
-	return result, waited, failed
+	w.known.isSuspect = errors.Is(result.Err, engine.ErrHeavy)
+	if !w.known.isSuspect {
+		w.Result = result
+	}
+	// The budget does not count all work, such as that of a full-text index.
+	if w.known.isSuspect || !result.Repeated && st.engine.WasSlow(result.Index) {
+		w.IsHeavy = true
+		st.predictor.noteHeavy(st.engine.ID(), &w.Script, result.Statement)
+	}
 }
 
-// maxPendingWrites is the size of the pool of writes. So many ordinary entries take at most about 13 s.
-const maxPendingWrites = 256
-
-// awaitShare limits the entries that a bound user puts before those of other databases. The submission keeps its place until its entry
-// is applied, also if its client leaves.
-func (st *Store) awaitShare(ctx context.Context, s *submission) *fault.Error {
-	user := share.UserOf(ctx)
-	if !user.IsBound() || !st.databases.HasSeveral() {
-		return nil
+// proposeBudgeted proposes a script that was measured.
+func (w *write) proposeBudgeted(ctx context.Context, budget *commandpb.Budget) {
+	w.Command.Budget = budget
+	defer w.Author.ShowEntry(w.tried.Result.Steps)()
+	need, since := room.Need(sqlite.Footprint{Changed: w.tried.Bytes, Growth: w.tried.Growth}), time.Now()
+	result, failed := w.propose(ctx, need)
+	// Deleted rows may soon leave some space. Another trial would be a read that prevents this (Engine.Shrink).
+	for failed != nil && failed.NoSpace && time.Since(since) <= w.store.cluster.NoLeaderWait() &&
+		task.Sleep(ctx, cluster.RetryDelay) {
+		result, failed = w.propose(ctx, need)
 	}
-	if err := st.writes.Wait(ctx, user); err != nil {
-		return fault.EndedIn(ctx, err)
+	w.known.isLong = failed == nil && errors.Is(result.Err, engine.ErrHeavy)
+	if !w.known.isLong {
+		w.Result, w.Failed = result, failed
 	}
-	s.ended = func() { st.writes.Free(user, 1) }
-	return nil
 }
 
-// Digest returns a hash of a request as its client sent it, never zero. It detects a second request with a used number.
-func Digest(request proto.Message) uint64 {
-	const usualRequest = 256 // bytes
-	encoded, err := wire.Marshal(make([]byte, 0, usualRequest), request)
-	if err != nil {
-		return 1 // not UTF-8: command.Encode refuses it
-	}
-	sum := sha256.Sum256(encoded)
-	return max(binary.LittleEndian.Uint64(sum[:]), 1)
-}
-
-// A script is long if its budget, which is twice its work in the trial, has so many steps, or if it changes so many bytes. Each
-// takes about a tenth of a second.
-const (
-	longSteps = 4_000_000
-	longBytes = 8 << 20
-)
-
-// enterWrite is fairLock.enter for a command, and completes its submission. A long command holds the lock alone, so that other
-// writers wait unproposed and can fail without an unknown outcome. So does every command on a disk that is nearly full.
-func (st *Store) enterWrite(ctx context.Context, s *submission) (leave func(), failed *fault.Error) {
-	c := s.command
-	ahead, enough := st.disk.HaveSpaceAhead()
+func (w *write) rehearse(ctx context.Context) {
+	w.noteWeight(false)
+	result, waited, failed := w.store.proposeLong(ctx, w.term, w.Author, w.Command)
+	w.Waited += waited
 	switch {
-	case c.Budget != nil && (c.Budget.Steps >= longSteps || s.changed >= longBytes):
-		s.alone = true
-		return st.enterAlone(ctx, "a long write")
-	case !enough && !disk.UsesReserve(c):
-		s.alone = true
-		return st.enterAlone(ctx, "a write to a disk that is nearly full")
-	case enough && st.writeLock.tryEnter():
-		s.free = ahead
-		return st.writeLock.leave, nil
+	case failed != nil:
+		w.Failed, w.HasNoEntry = failed, failed.Class != sqlpb.Class_CLASS_OUTCOME_UNKNOWN
+	case errors.Is(result.Err, engine.ErrHeavy):
+		w.refuse(fault.Busy("the database has changed during the long write"))
+	default:
+		w.Result, w.HasNoEntry = result, result.Index == 0 && !result.Repeated
 	}
-	return st.writeLock.leave, st.writeLock.enter(ctx)
+}
+
+// noteWeight remembers the result of a trial for the next scripts.
+func (w *write) noteWeight(isLight bool) {
+	w.IsHeavy = !isLight
+	w.store.predictor.noteTrial(w.store.engine.ID(), &w.Script, isLight)
 }

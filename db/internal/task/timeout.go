@@ -72,6 +72,14 @@ func Renew(ctx context.Context) {
 	}
 }
 
+// FixedDeadline returns the deadline of a context, unless it is derived from one of WithSoftTimeout.
+func FixedDeadline(ctx context.Context) (deadline time.Time, has bool) {
+	if ctx.Value(softTimeoutKey{}) != nil {
+		return time.Time{}, false
+	}
+	return ctx.Deadline()
+}
+
 // Excuse keeps a context of WithSoftTimeout from expiring while the function returns true for the age of the context. Unlike Extend, it
 // lasts as long as the context, and starts no new timeout.
 func Excuse(ctx context.Context, while func(age time.Duration) bool) {

@@ -15,6 +15,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/heal"
+	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -46,7 +47,7 @@ func (vf *Verifier) Monitor(ctx context.Context) {
 			vf.judge(ctx, hex.EncodeToString(id[:]), index, new(atomic.Int64))
 		case leader == vf.self.Node && vf.isDue(proposed):
 			proposed = vf.now()
-			if failed := vf.Begin(ctx, term, index); failed != nil && ctx.Err() == nil {
+			if failed := vf.Begin(store.ForRoutine(ctx), term, index); failed != nil && ctx.Err() == nil {
 				vf.log.Warn("cannot begin the comparison of the nodes", "node", vf.self.Node, "err", failed)
 			}
 		case leader != 0 && isOpen:

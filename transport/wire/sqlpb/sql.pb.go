@@ -2099,6 +2099,7 @@ type Error struct {
 	Index         uint64                 `protobuf:"varint,11,opt,name=index,proto3" json:"index,omitempty"`                                           // log index of the entry with this error, or that an open transaction has seen; zero: the error concerns a single attempt; see also CLASS_GONE
 	SessionValues *SessionValues         `protobuf:"bytes,12,opt,name=session_values,json=sessionValues,proto3" json:"session_values,omitempty"`       // after this error; missing: those of the request or of the previous Done
 	Applied       bool                   `protobuf:"varint,13,opt,name=applied,proto3" json:"applied,omitempty"`                                       // the request was executed, and only rows of its answer are missing
+	Seen          uint64                 `protobuf:"varint,14,opt,name=seen,proto3" json:"seen,omitempty"`                                             // the error may show the entries up to this index, so later reads of the session must include them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2222,6 +2223,13 @@ func (x *Error) GetApplied() bool {
 		return x.Applied
 	}
 	return false
+}
+
+func (x *Error) GetSeen() uint64 {
+	if x != nil {
+		return x.Seen
+	}
+	return 0
 }
 
 // Moved reports a new leader, or a change of the members or of their readiness. It may arrive between any two frames.
@@ -2431,7 +2439,7 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x04more\x18\x05 \x01(\bR\x04more\x12\x14\n" +
 	"\x05wrote\x18\x06 \x01(\bR\x05wrote\x12;\n" +
 	"\vtransaction\x18\a \x01(\x0e2\x19.rsqld.sql.v1.TransactionR\vtransaction\x12B\n" +
-	"\x0esession_values\x18\b \x01(\v2\x1b.rsqld.sql.v1.SessionValuesR\rsessionValues\"\xb9\x03\n" +
+	"\x0esession_values\x18\b \x01(\v2\x1b.rsqld.sql.v1.SessionValuesR\rsessionValues\"\xcd\x03\n" +
 	"\x05Error\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12)\n" +
 	"\x05class\x18\x02 \x01(\x0e2\x13.rsqld.sql.v1.ClassR\x05class\x12\x12\n" +
@@ -2446,7 +2454,8 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	" \x01(\x0e2\x19.rsqld.sql.v1.TransactionR\vtransaction\x12\x14\n" +
 	"\x05index\x18\v \x01(\x04R\x05index\x12B\n" +
 	"\x0esession_values\x18\f \x01(\v2\x1b.rsqld.sql.v1.SessionValuesR\rsessionValues\x12\x18\n" +
-	"\aapplied\x18\r \x01(\bR\aapplied\"O\n" +
+	"\aapplied\x18\r \x01(\bR\aapplied\x12\x12\n" +
+	"\x04seen\x18\x0e \x01(\x04R\x04seen\"O\n" +
 	"\x05Moved\x12\x16\n" +
 	"\x06leader\x18\x01 \x01(\x04R\x06leader\x12.\n" +
 	"\amembers\x18\x02 \x03(\v2\x14.rsqld.sql.v1.MemberR\amembers*l\n" +

@@ -29,7 +29,7 @@ var ErrBackupSpace = errors.New("not enough room for a copy of the database")
 // ErrTempSpace reports that the temporary files of a read, trial or transaction exceed their limit or the disk space.
 var ErrTempSpace = errors.New("not enough room for temporary files")
 
-// ErrTrialSpace ends a trial whose changes do not fit on the disk of this node.
+// ErrTrialSpace ends a trial, a rehearsal or a transaction whose changes do not fit on the disk of this node.
 var ErrTrialSpace = errors.New("no space for the changes of the request")
 
 func FreeSpace(dir string) (int64, error) {
@@ -37,7 +37,7 @@ func FreeSpace(dir string) (int64, error) {
 	return free, err
 }
 
-// Disk is the space of a node for copies and temporary files.
+// Disk is the space of a node for writes, copies and temporary files.
 type Disk struct {
 	// Dir is the directory of the database default, and SnapshotDir that of snapshots and backups.
 	Dir, SnapshotDir string
@@ -45,10 +45,16 @@ type Disk struct {
 	Reserve int64
 	// FreeSpace returns the free bytes in a directory. Tests replace it.
 	FreeSpace func(dir string) (int64, error)
+
+	promises promises
 }
 
-// Free returns the free bytes beside the databases.
-func (d *Disk) Free() (int64, error) { return d.FreeSpace(d.Dir) }
+// Free returns the free bytes beside the databases that will remain after all checkpoints.
+func (d *Disk) Free() (int64, error) {
+	owed := d.Owed() // first, so that what a running checkpoint writes is counted twice instead of not at all
+	free, err := d.FreeSpace(d.Dir)
+	return max(0, free-owed), err
+}
 
 // RoomFor returns an error if a snapshot or backup of this size would fill the disk.
 func (d *Disk) RoomFor(bytes int64) error { return d.checkRoomIn(d.SnapshotDir, "copy", bytes) }

@@ -205,12 +205,12 @@ func continuesData(previous, t sqltext.Token) bool {
 // ShortText is the maximum length of a short statement in bytes. SQLite compiles it in less than 0.1 s.
 const ShortText = 64 << 10
 
-// Expensive reports whether SQLite may need more than 0.1 s to compile a statement of a text: it is long, or it is an
-// ALTER TABLE, for which SQLite compiles all views and triggers.
+// Expensive reports whether SQLite may need more than 0.1 s for work of a text that no budget counts: a statement is
+// long, maintains a full-text index, or is an ALTER TABLE, for which SQLite compiles all views and triggers.
 func Expensive(text string) bool {
 	for text != "" {
 		statement, rest := sqltext.Split(text)
-		if len(statement) > ShortText || sqltext.First(statement).Is("alter") {
+		if len(statement) > ShortText || sqltext.First(statement).Is("alter") || MaintainsIndex(statement) {
 			return true
 		}
 		text = rest

@@ -42,24 +42,6 @@ func TextOnlyDeletes(text string) bool {
 // deletesFromIndex reports whether a statement begins like the command with which FTS5 removes a row whose content it
 // does not store: INSERT INTO t(t, ...) VALUES('delete', ...), the same with SELECT, or 'delete-all'.
 func deletesFromIndex(statement string) bool {
-	s := sqltext.NewScanner(statement)
-	if !s.Take("insert") || !s.Take("into") {
-		return false
-	}
-	table, isName := s.Next().Name()
-	opening := s.Next()
-	if opening.Text == "." {
-		table, isName = s.Next().Name()
-		opening = s.Next()
-	}
-	column, _ := s.Next().Name()
-	if !isName || opening.Text != "(" || sqltext.FoldName(column) != sqltext.FoldName(table) {
-		return false
-	}
-	for s.Next().Text == "," {
-		s.Next()
-	}
-	begins := s.Take("select") || s.Take("values") && s.Next().Text == "("
-	command, next := s.Next().Text, s.Next().Text
-	return begins && (command == "'delete'" && next == "," || command == "'delete-all'" && next == ")")
+	command, next := indexCommand(statement)
+	return command == "'delete'" && next == "," || command == "'delete-all'" && next == ")"
 }

@@ -1,18 +1,21 @@
 package rehearsal
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"sync"
 	"sync/atomic"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/room"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/internal/share"
+	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 var errDiscarded = errors.New("the long write was discarded")
@@ -26,14 +29,22 @@ type Outcome struct {
 	Hash   uint64
 	// HasChanges reports that the transaction waits for its entry. Otherwise the write has failed, or is a retry.
 	HasChanges bool
+	// Need is the disk space in bytes that the write takes.
+	Need uint64
 }
+
+// LacksSpace reports whether an error of a rehearsal shows that its entry would not fit on the disk either. The limit for
+// temporary files does not apply to an entry.
+func LacksSpace(err error) bool { return files.Full(err) && !errors.Is(err, files.ErrTempSpace) }
 
 // Rehearsal is the execution of one command. Its methods may be called concurrently.
 type Rehearsal struct {
 	runner  *Runner
 	command *commandpb.Command
 	options Options
-	room    *room
+	// logSize is that of the write-ahead log at the beginning. footprint is nil while watch wants a new one.
+	logSize   int64
+	footprint atomic.Pointer[sqlite.Footprint]
 
 	// ctx ends if the rehearsal must be rolled back.
 	ctx    context.Context
@@ -74,6 +85,7 @@ func (r *Rehearsal) Discard() {
 // run executes the command, and keeps the writer until the applier takes it or the rehearsal is discarded.
 func (r *Rehearsal) run(w *writer.Writer, loan *txn.Loan) {
 	r.outcome = r.execute(w)
+	r.runner.lackedSpace.Store(LacksSpace(r.outcome.Err))
 	close(r.finished)
 	if r.outcome.HasChanges {
 		select {
@@ -88,8 +100,12 @@ func (r *Rehearsal) run(w *writer.Writer, loan *txn.Loan) {
 }
 
 func (r *Rehearsal) execute(w *writer.Writer) Outcome {
-	go r.room.watch(r.options.UsesReserve, r.finished, r.cancel)
+	var watching sync.WaitGroup
+	computed := make(chan struct{})
+	watching.Go(func() { r.watch(computed) })
 	result, err := r.compute(w)
+	close(computed)
+	watching.Wait()
 	if err == nil && !result.Repeated && model.Doubtful(result.Err) {
 		err = result.Err
 	}
@@ -100,12 +116,17 @@ func (r *Rehearsal) execute(w *writer.Writer) Outcome {
 	if err != nil {
 		r.runner.config.Failed(err)
 	}
-	if err := cmp.Or(err, r.room.check(r.options.UsesReserve)); err != nil {
+	var footprint sqlite.Footprint
+	if err == nil && w.HasRehearsed() {
+		footprint = w.Conn.Footprint()
+		err = r.runner.config.Room.Keep(footprint, r.options.UsesReserve)
+	}
+	if err != nil {
 		return Outcome{Err: w.State.Limits.Named(w.Explain(err))}
 	}
 	work := w.Work()
 	hash := model.Mix(model.NextChain(model.Chain{}, 0, uint64(work.Steps), result).Hash, uint64(work.Rows))
-	return Outcome{Result: result, Hash: hash, HasChanges: w.HasRehearsed()}
+	return Outcome{Result: result, Hash: hash, HasChanges: w.HasRehearsed(), Need: room.Need(footprint)}
 }
 
 // compute calls Writer.Rehearse under the limits of this node, and turns a panic into an error.
@@ -127,6 +148,7 @@ func (r *Rehearsal) compute(w *writer.Writer) (_ *model.Result, err error) {
 	var turn share.Turn
 	defer turn.Release()
 	return w.Rehearse(r.command, config.AgeAfter(r.command.Time), func() bool {
+		r.measure(w)
 		return r.ctx.Err() == nil && (r.isAwaited.Load() || turn.Renew(r.ctx, config.Turns, r.options.User))
 	})
 }
@@ -134,7 +156,7 @@ func (r *Rehearsal) compute(w *writer.Writer) (_ *model.Result, err error) {
 // rollBack undoes the rehearsal. It replaces the writer, so that nothing remains in the memory of a connection.
 func (r *Rehearsal) rollBack(h *txn.Hold) {
 	config := &r.runner.config
-	err := errors.Join(h.Writer().KeepLog(), h.CloseWriter(), r.room.release(), config.Open(h))
+	err := errors.Join(h.Writer().KeepLog(), h.CloseWriter(), r.releaseLog(), config.Open(h))
 	if err != nil && !errors.Is(err, model.ErrClosed) { // the next entry opens the writer, or reports why it cannot
 		config.Log.Warn("rolling back a long write", "err", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/read"
+	"github.com/rsqld/rsqld/db/internal/engine/room"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/internal/share"
@@ -35,11 +36,9 @@ type Config struct {
 	AgeAfter    func(clock int64) int64
 	// Failed receives the errors that may show damage.
 	Failed func(error)
-	// LogFile returns the path of SQLite's write-ahead log.
-	LogFile func() string
-	// Temp counts the temporary files of the writer. MaxTempBytes bounds them unless it is 0.
-	Temp         *TempBytes
-	MaxTempBytes int64
+	// GuardSpace empties the write-ahead log if the disk is getting too small for it.
+	GuardSpace func(*txn.Hold)
+	Room       *room.Room
 
 	// The following fields belong to the node.
 
@@ -55,7 +54,8 @@ type Config struct {
 type Runner struct {
 	config Config
 	// current has borrowed the writer, or is nil. It changes only under the writer's lock.
-	current atomic.Pointer[Rehearsal]
+	current     atomic.Pointer[Rehearsal]
+	lackedSpace atomic.Bool
 }
 
 // NewRunner returns a Runner without a rehearsal.
@@ -63,6 +63,9 @@ func NewRunner(config Config) *Runner { return &Runner{config: config} }
 
 // Current returns the rehearsal that runs or waits for its entry, or nil.
 func (rn *Runner) Current() *Rehearsal { return rn.current.Load() }
+
+// LackedSpace reports whether the last rehearsal did not fit on the disk.
+func (rn *Runner) LackedSpace() bool { return rn.lackedSpace.Load() }
 
 // Counts returns those of the node.
 func (rn *Runner) Counts() *Counts { return rn.config.Counts }
@@ -79,13 +82,14 @@ type Options struct {
 // the command afterwards, and must call Discard when no entry can follow.
 func (rn *Runner) Start(c *commandpb.Command, o Options) (*Rehearsal, error) {
 	h := rn.config.Writers.Lock(txn.Repeat)
-	room, err := rn.prepare(h, c, o)
+	logSize, err := rn.prepare(h, c, o)
+	rn.lackedSpace.Store(LacksSpace(err))
 	if err != nil {
 		h.Unlock()
 		return nil, err
 	}
 	r := &Rehearsal{
-		runner: rn, command: c, options: o, room: room,
+		runner: rn, command: c, options: o, logSize: logSize,
 		finished: make(chan struct{}), ended: make(chan struct{}), handover: make(chan *txn.Loan),
 	}
 	r.ctx, r.cancel = context.WithCancelCause(context.Background())
@@ -95,25 +99,25 @@ func (rn *Runner) Start(c *commandpb.Command, o Options) (*Rehearsal, error) {
 	return r, nil
 }
 
-// prepare checks that a command can be rehearsed now.
-func (rn *Runner) prepare(h *txn.Hold, c *commandpb.Command, o Options) (*room, error) {
+// prepare checks that a command can be rehearsed now, and returns the size of the write-ahead log.
+func (rn *Runner) prepare(h *txn.Hold, c *commandpb.Command, o Options) (logSize int64, _ error) {
 	if err := rn.config.Open(h); err != nil {
-		return nil, err
+		return 0, err
 	}
 	w := h.Writer()
 	if w.State.Chain.Hash != c.Rehearsed.Chain {
-		return nil, ErrOvertaken
+		return 0, ErrOvertaken
 	}
 	rn.config.BeforeBatch(w)
-	// The size of the file shows the changed pages only after they have filled the part that SQLite reuses.
+	rn.config.GuardSpace(h)
+	// This frees what the statements of a transaction have written before its commit.
 	if err := w.TruncateLog(); err != nil && model.SQLiteCode(err) != sqlite.CodeBusy {
-		return nil, err
+		return 0, err
 	}
-	m, err := newRoom(&rn.config, w)
-	if err != nil {
-		return nil, err
+	if err := rn.config.Room.Check(sqlite.Footprint{}, o.UsesReserve); err != nil {
+		return 0, err
 	}
-	return m, m.check(o.UsesReserve)
+	return rn.config.Room.LogSize()
 }
 
 // Lock takes the writer's lock for the entry with a command, which may be nil. If the current rehearsal is that of

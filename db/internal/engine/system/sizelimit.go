@@ -110,6 +110,23 @@ func (t *Tables) CheckGrowth(c *commandpb.Command, before int64) error {
 	return sizeError(s.MaxSize)
 }
 
+// excess is how many times its limit, or its size if that is larger, a database may grow within a write. The rebuild of
+// a table needs a copy for a moment.
+const excess = 4
+
+// CheckExcess returns the error of CheckGrowth early, for a running write that is far beyond the limit. It depends on
+// the state of the connection, so it must not end an entry. Callbacks of SQLite may call it.
+func (t *Tables) CheckExcess() error {
+	limit := t.State.MaxSize
+	if limit == 0 {
+		return nil
+	}
+	if size, growth := t.Conn.Extent(); growth/excess > max(limit, size-growth) {
+		return sizeError(limit)
+	}
+	return nil
+}
+
 // checkCeiling returns an error if a deletion has made the content larger than the ceiling. This is half as much again
 // as the limit, or as the size that the database had when it got a lower limit.
 func (t *Tables) checkCeiling(before, after int64) error {

@@ -149,7 +149,7 @@ func (t *Transaction) enter(h *Hold) error {
 			t.keys.writes = t.keys.reads
 		}
 	case isSameState && (isOverdue || t.isUnvalidated):
-		err = t.readSet.validate(w, t.keys, earliest)
+		err = t.validate(w, earliest)
 	case isSameState:
 		err = t.replaySteps(w)
 	case t.keepsLock:
@@ -159,7 +159,7 @@ func (t *Transaction) enter(h *Hold) error {
 	case t.hasLostID:
 		err = fmt.Errorf("%w: the next id", ErrConflict)
 	default:
-		err = t.readSet.validate(w, t.keys, earliest)
+		err = t.validate(w, earliest)
 	}
 	if err == nil {
 		t.hasBase, t.base, t.basis = true, w.State.Chain.Hash, last(h.speculation.entries)

@@ -41,3 +41,10 @@ func (t *Transaction) endWrite(w *writer.Writer) {
 	work := w.Work()
 	t.effort = Effort{IsLong: t.computed > model.LongTime || work.Exceeds(w.State.Limits.Brief()), Steps: work.Steps}
 }
+
+// forgetEffort precedes the repetition of all writes.
+func (t *Transaction) forgetEffort() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.computed, t.space.checked = 0, 0
+}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/read"
+	"github.com/rsqld/rsqld/db/internal/engine/room"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/internal/share"
@@ -28,8 +29,8 @@ type Config struct {
 	AgeAfter func(clock int64) int64
 	// Failed receives the errors of the environment, which may show damage.
 	Failed func(*files.Generation, error)
-	// NewRoom begins to measure the disk space that the open SQLite transaction of a writer takes.
-	NewRoom func(*writer.Writer) (Room, error)
+	// Room bounds the disk space of a transaction.
+	Room *room.Room
 	// Turns limits the long writes of the node that compute at the same time.
 	Turns *share.Pool
 

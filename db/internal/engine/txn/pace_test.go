@@ -15,12 +15,11 @@ func TestBriefCallNeedsNoTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := share.New(share.Turns, 1)
 		turns.Await(share.User{})
-		m := NewManager(Config{Turns: turns, NewRoom: func(*writer.Writer) (Room, error) {
-			return func(bool) error { return nil }, nil
-		}})
+		m := NewManager(Config{Turns: turns})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		p := newPacer(ctx, &Transaction{m: m, computed: time.Hour}, nil)
+		p := newPacer(ctx, &Transaction{m: m, computed: time.Hour}, new(writer.Writer))
+		p.reads.checked = time.Hour // no check of the disk is due
 		defer p.end()
 		if time.Sleep(time.Millisecond); !p.continues() {
 			t.Error("a call waits for a turn after 1 ms")

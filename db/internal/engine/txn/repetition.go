@@ -125,8 +125,9 @@ func (h *resultHash) ofWrite(w *writer.Writer, o writer.StepOutcome, err error) 
 
 // validate executes the statements of the read set again, at no time before earliest. It returns ErrConflict if one has
 // another result. After any other error it is not known.
-func (h *readSet) validate(w *writer.Writer, keys randomKeys, earliest int64) error {
-	before := w.AllSteps()
+func (t *Transaction) validate(w *writer.Writer, earliest int64) error {
+	h, keys, before := &t.readSet, t.keys, w.AllSteps()
+	t.forgetEffort()
 	defer func() { h.repeated += w.AllSteps() - before }()
 	for _, r := range h.statements {
 		if r.step.GetStatement() == nil {
@@ -138,7 +139,7 @@ func (h *readSet) validate(w *writer.Writer, keys randomKeys, earliest int64) er
 		r.step.Time = max(r.step.Time, earliest)
 		w.StepContext(r.step.Time, keys.of(r.isRead), r.step.Seed)
 		hash, rowID := newResultHash(), w.Conn.LastInsertRowID()
-		result, err := r.repeat(w, hash)
+		result, err := t.repeat(w, r, hash)
 		h.repeated += hash.bytes
 		if err != nil && !model.Deterministic(err) {
 			return err
@@ -155,7 +156,7 @@ func (h *readSet) validate(w *writer.Writer, keys randomKeys, earliest int64) er
 }
 
 // repeat executes a statement again, and returns the hash of its result and its error.
-func (r observed) repeat(w *writer.Writer, hash *resultHash) (uint64, error) {
+func (t *Transaction) repeat(w *writer.Writer, r observed, hash *resultHash) (uint64, error) {
 	var packed []byte
 	row := func(stmt *sqlite.Stmt) error {
 		packed = model.AppendRow(packed[:0], stmt, stmt.ColumnCount())
@@ -165,6 +166,8 @@ func (r observed) repeat(w *writer.Writer, hash *resultHash) (uint64, error) {
 		err := w.RepeatRead(r.step.GetStatement(), row)
 		return hash.ofRead(err), err
 	}
+	t.beginWrite(r.step) // other writers may have given it more to do than at first
+	defer t.endWrite(w)
 	got, err := w.ReplayStatement(r.step.GetStatement(), row)
 	return hash.ofWrite(w, got, err), err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/read"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/internal/usage"
+	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
@@ -51,10 +52,10 @@ type Transaction struct {
 	savepoints savepoints
 	// bytes is the approximate size of the steps in an entry.
 	bytes int
-	// changed is the result of Changed.
-	changed uint64
-	space   spaceWatch
-	scratch []byte
+	// footprint is set by Finish. It includes the pending entries before the transaction.
+	footprint sqlite.Footprint
+	space     spaceWatch
+	scratch   []byte
 	// rolledBack is set if a statement has rolled the transaction back, such as INSERT OR ROLLBACK.
 	rolledBack bool
 	// keepsLock and isLarge are the results of KeepsLock and IsLarge. They are changed only while the writer's lock is
@@ -220,7 +221,7 @@ func (t *Transaction) Finish(ctx context.Context) (steps *commandpb.Transaction,
 			if err := w.FlushVirtual(); err != nil {
 				return w.State.Limits.Named(err)
 			}
-			steps, t.changed = &commandpb.Transaction{Steps: t.steps}, uint64(w.Work().Bytes)
+			steps, t.footprint = &commandpb.Transaction{Steps: t.steps}, w.Conn.Footprint()
 			steps.KeyLow, steps.KeyHigh = t.keys.writes[0], t.keys.writes[1]
 			if t.basis != nil { // these entries may yet be refused or lost
 				steps.Chain = new(t.base)
@@ -238,7 +239,7 @@ func (t *Transaction) Finish(ctx context.Context) (steps *commandpb.Transaction,
 var errFinished = errors.New("it has ended")
 
 // Changed returns the approximate size of the changes in bytes. The caller must have called Finish.
-func (t *Transaction) Changed() uint64 { return t.changed }
+func (t *Transaction) Changed() uint64 { return uint64(t.footprint.Changed) }
 
 // Writes reports whether a statement may have changed something.
 func (t *Transaction) Writes() bool {

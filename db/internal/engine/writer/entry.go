@@ -2,6 +2,7 @@ package writer
 
 import (
 	"errors"
+	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -35,11 +36,14 @@ func (w *Writer) command(entry model.Entry) (*model.Result, error) {
 
 // perform executes a command that its session permits, and rolls it back if it fails.
 func (w *Writer) perform(index raft.Index, c *commandpb.Command) (*model.Result, error) {
-	before := w.State
+	before, began := w.State, time.Now()
 	w.changes.begin(index)
 	r, err := w.run(index, c, w.meter.limits.BudgetOf(c))
 	if err != nil {
 		return nil, err
+	}
+	if w.config.Slow != nil && time.Since(began) > model.LongTime {
+		w.config.Slow.Store(uint64(index))
 	}
 	if r.Partial {
 		before.Content = w.State.Content

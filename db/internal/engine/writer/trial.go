@@ -14,8 +14,8 @@ type Trial struct {
 	Budget *commandpb.Budget
 	// Light reports whether the settings sql.light_* are enough.
 	Light bool
-	// Bytes is the size of the changed pages.
-	Bytes int64
+	// Bytes is the size of the changed pages, and Growth that of the new ones among them.
+	Bytes, Growth int64
 }
 
 // Try executes a script with a budget on a private view of the database. age is that of the cluster after it.
@@ -23,6 +23,9 @@ type Trial struct {
 func (w *Writer) Try(c *commandpb.Command, b model.Budget, age int64, progress func(steps int64)) (*Trial, error) {
 	w.Conn.SetProgress(StepsPerCount, func() bool {
 		progress(StepsPerCount)
+		if err := w.CheckExcess(); err != nil && w.meter.counting {
+			w.meter.fail(err)
+		}
 		return w.meter.tick()
 	})
 	if err := w.Begin(); err != nil {
@@ -41,5 +44,6 @@ func (w *Writer) Try(c *commandpb.Command, b model.Budget, age int64, progress f
 	m := &w.meter
 	light := !m.done.Exceeds(m.limits.Light) && m.operations <= lightOperations &&
 		w.Conn.LargestBlock() <= m.lightValue()
-	return &Trial{Result: r, Light: light, Budget: m.done.Enough(m.limits.Light)}, w.Conn.Flush()
+	_, growth := w.Conn.Extent()
+	return &Trial{Result: r, Light: light, Budget: m.done.Enough(m.limits.Light), Growth: growth}, w.Conn.Flush()
 }

@@ -32,8 +32,10 @@ type Config struct {
 	Changes *changes.Log
 	// WriteUpload writes the file of an upload.
 	WriteUpload system.UploadWriter
-	// Wrote receives the size in bytes of each commit.
-	Wrote func(bytes int64)
+	// Slow receives the index of each entry that has computed for longer than model.LongTime.
+	Slow *atomic.Uint64
+	// Wrote receives the size in bytes of each commit, and that of the database after it.
+	Wrote func(bytes, size int64)
 	// Inserted is called for each inserted row of a rowid table.
 	Inserted func(sqlite.Update)
 	// ResolveDoubt returns nil if the doubtful error of an entry is its result. The entry has rolled the batch back.
@@ -126,7 +128,8 @@ func (w *Writer) prepare(isNew bool) error {
 			grown = frames
 		}
 		if w.config.Wrote != nil {
-			w.config.Wrote(int64(grown) * FrameBytes)
+			size, _ := w.Conn.Extent()
+			w.config.Wrote(int64(grown)*FrameBytes, size)
 		}
 		w.frames = frames
 	})

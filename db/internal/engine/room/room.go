@@ -1,0 +1,116 @@
+package room
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/sqlite"
+)
+
+// Interval is the time between two checks of the disk, in which a write adds a few MiB.
+const Interval = 20 * time.Millisecond
+
+// spareShare is the part of its changes that a running write must leave free even if it adds no pages. So one that is
+// too large fails while the other databases still have room.
+const spareShare = 8
+
+// TempBytes counts the temporary files of a writer. It implements sqlite.TempSpace, and refuses nothing.
+type TempBytes struct{ bytes atomic.Int64 }
+
+func (t *TempBytes) Take(bytes int64) error {
+	t.bytes.Add(bytes)
+	return nil
+}
+
+func (t *TempBytes) Free(bytes int64) { t.bytes.Add(-bytes) }
+
+// Room is the disk space of the writer of one database. Its methods may be called concurrently.
+type Room struct {
+	Disk *files.Disk
+	// File returns the path of the database, and Limits its settings.
+	File   func() string
+	Limits func() *model.Settings
+	// Temp counts the temporary files of the writer. MaxTempBytes bounds them unless it is 0.
+	Temp         TempBytes
+	MaxTempBytes int64
+}
+
+// Need returns the space that a write takes on a node that has not begun it.
+func Need(f sqlite.Footprint) uint64 { return uint64(f.Changed + f.Growth) }
+
+// LogFile returns the path of the write-ahead log.
+func (r *Room) LogFile() string { return r.File() + "-wal" }
+
+// LogSize returns the size of that file.
+func (r *Room) LogSize() (int64, error) {
+	info, err := os.Stat(r.LogFile())
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	} else if err != nil {
+		return 0, err
+	}
+	return info.Size(), nil
+}
+
+// Check returns an error unless the open transaction of the writer can be completed.
+func (r *Room) Check(f sqlite.Footprint, usesReserve bool) error {
+	logSize, err := r.LogSize()
+	limits, temp := r.Limits(), r.Temp.bytes.Load()
+	switch {
+	case err != nil:
+		return err
+	case limits.MaxBytesSet && f.Changed > limits.MaxBytes:
+		return limits.TooManyBytes()
+	case r.MaxTempBytes != 0 && temp > r.MaxTempBytes:
+		limit := model.TooLarge("--temp-max-bytes", r.MaxTempBytes, "bytes in temporary files")
+		return fmt.Errorf("%w: %w", files.ErrTempSpace, limit)
+	}
+	// Sorted rows become pages, and their temporary files are gone before the checkpoint.
+	return r.fit(max(0, f.Log-logSize)+max(f.Growth, temp, f.Changed/spareShare), usesReserve)
+}
+
+// Keep is Check for a transaction that only awaits its entry. No other write gets its space, until the writer is opened
+// again.
+func (r *Room) Keep(f sqlite.Footprint, usesReserve bool) error {
+	if err := r.Check(f, usesReserve); err != nil {
+		return err
+	}
+	r.Disk.Promise(r.File(), f.Size)
+	return r.fit(0, usesReserve) // another database may have taken the space meanwhile
+}
+
+// fit returns an error unless so many bytes are free.
+func (r *Room) fit(bytes int64, usesReserve bool) error {
+	reserve := r.Disk.Reserve
+	if usesReserve {
+		reserve = 0
+	}
+	// A node that cannot learn its space logs that.
+	if free, err := r.Disk.Free(); err == nil && free-reserve < bytes {
+		return fmt.Errorf("%w: it needs at least %d MiB more, but %d MiB are free, of which %d are reserved "+
+			"(limit disk.reserve)", files.ErrTrialSpace, bytes>>20+1, free>>20, reserve>>20)
+	}
+	return nil
+}
+
+// TrialLimit returns the bytes of pages that a trial may change, and the error for more. A trial only measures the Need
+// of a write, in a temporary file that may use the reserve.
+func (r *Room) TrialLimit(onlyDeletes bool) (limit int64, exceeded error) {
+	limits := r.Limits()
+	free, err := r.Disk.Free()
+	limit = free / 2 // all pages may be new
+	if onlyDeletes {
+		limit = free - free/spareShare
+	}
+	if err != nil || limit >= limits.MaxBytes {
+		return limits.MaxBytes, limits.TooManyBytes()
+	}
+	return limit, fmt.Errorf("%w: %d MiB are free in %s, of which %d are reserved (limit disk.reserve)",
+		files.ErrTrialSpace, free>>20, r.Disk.Dir, r.Disk.Reserve>>20)
+}

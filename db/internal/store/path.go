@@ -1,0 +1,52 @@
+package store
+
+// Every node executes an entry after it is committed, and no client can cancel it then. A write therefore takes the
+// cheapest path that keeps its entry short, and moves to the next one if it turns out larger:
+//
+//	script: ordinary -> trial -> budgeted -> rehearsed
+//	commit: ordinary | rehearsed
+//
+// A trial of a long write leads directly to the rehearsal. "Long writes" in the engine's DESIGN.md has the reasons.
+
+// A path is a way to execute a write.
+type path uint8
+
+const (
+	// ordinary is an entry without preparation. All nodes roll a script back if it exceeds a small budget.
+	ordinary path = iota
+	// trial measures a script on a private view of the leader's database, where it delays no other write.
+	trial
+	// budgeted is an entry with a budget that follows from the trial.
+	budgeted
+	// rehearsed is a long write, which the members execute before its entry, see package longwrite.
+	rehearsed
+	// retried is what execution versions without rehearsals do instead, see before5.go.
+	retried
+)
+
+// evidence is what the leader knows about a write.
+type evidence struct {
+	// rehearses reports that the execution version has long writes.
+	rehearses bool
+	// isSuspect reports that an ordinary entry is, or probably is, too small for it.
+	isSuspect bool
+	// isMeasured reports that it has succeeded in a trial.
+	isMeasured bool
+	// isLong reports that it takes long, or has exceeded the budget from its trial.
+	isLong bool
+}
+
+// next returns the path that the write takes now.
+func (e evidence) next() path {
+	switch {
+	case e.isLong && e.rehearses:
+		return rehearsed
+	case e.isLong && e.isMeasured:
+		return retried
+	case e.isMeasured:
+		return budgeted
+	case e.isSuspect:
+		return trial
+	}
+	return ordinary
+}

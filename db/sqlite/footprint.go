@@ -1,0 +1,53 @@
+package sqlite
+
+import lib "modernc.org/sqlite/lib"
+
+// frameHeader is the size in bytes that a page has more in the write-ahead log.
+const frameHeader = 24
+
+// Footprint describes the files of the main database as a commit of the open transaction would leave them, in bytes.
+type Footprint struct {
+	// Size is that of the database after a checkpoint. The transaction has added Growth to it.
+	Size, Growth int64
+	// Log is the used part of the write-ahead log. The transaction has added Changed to it. A page counts twice if it
+	// has changed again after it had left the cache.
+	Log, Changed int64
+}
+
+// pager returns the pager of the main database. It is nil except with the newest SQLite.
+func (c *Conn) pager() (_ *lib.TPager, pages int64) {
+	if c.db == 0 || !c.lib.isNewest() {
+		return nil, 0
+	}
+	tree := at[lib.TBtShared](at[lib.TBtree](at[lib.TDb](*c.lib.Databases.of(c.db)).FpBt).FpBt)
+	return at[lib.TPager](tree.FpPager), int64(tree.FnPage)
+}
+
+// Extent returns Size and Growth of the Footprint in constant time.
+func (c *Conn) Extent() (size, growth int64) {
+	p, pages := c.pager()
+	if p == nil {
+		return 0, 0
+	}
+	if p.FeState >= lib.PAGER_WRITER_LOCKED {
+		growth = max(0, pages-int64(p.FdbOrigSize))
+	}
+	return pages * p.FpageSize, growth * p.FpageSize
+}
+
+// Footprint executes no SQL, so callbacks may call it. The result is zero except with the newest SQLite.
+func (c *Conn) Footprint() (f Footprint) {
+	f.Size, f.Growth = c.Extent()
+	p, _ := c.pager()
+	if p == nil || p.FpWal == 0 || p.FeState < lib.PAGER_WRITER_LOCKED {
+		return f
+	}
+	// The connection's header of the log includes the frames of its transaction, and the shared header does not.
+	log := at[lib.TWal](p.FpWal)
+	frames, committed := int64(log.Fhdr.FmxFrame), int64(at[lib.TWalIndexHdr](*at[uintptr](log.FapWiData)).FmxFrame)
+	for page := at[lib.TPCache](p.FpPCache).FpDirty; page != 0; page = at[lib.TPgHdr](page).FpDirtyNext {
+		frames++
+	}
+	f.Log, f.Changed = frames*(p.FpageSize+frameHeader), (frames-committed)*(p.FpageSize+frameHeader)
+	return f
+}
