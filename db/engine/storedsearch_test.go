@@ -1,6 +1,11 @@
 package engine
 
-import "testing"
+import (
+	"errors"
+	"testing"
+
+	"github.com/rsqld/rsqld/db/sqlite"
+)
 
 // From execution version 6 on, views and triggers can search. A CHECK never can.
 func TestStoredSearch(t *testing.T) {
@@ -25,6 +30,9 @@ func TestStoredSearch(t *testing.T) {
 		}
 		if !searches {
 			continue
+		}
+		if err := e.CheckSchema(t.Context(), Version{Number: 5, Library: sqlite.Newest}); !errors.Is(err, ErrIncompatible) {
+			t.Errorf("the way back: %v", err)
 		}
 		if got := rowsOf(t, e, "select * from urgent"); got != "[urgent] mail<urgent> mail" {
 			t.Errorf("the view has %s", got)

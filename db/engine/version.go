@@ -160,6 +160,7 @@ func (e *Engine) CheckSchema(ctx context.Context, v Version) error {
 func (c *Config) compileSchema(ctx context.Context, v Version, objects []schemaObject) (failures []error, err error) {
 	conn, err := sqlite.Open(":memory:", model.Options(v, sqlite.Options{
 		Create: true, BoundedText: true, Memory: &c.Memory.Requests,
+		Configs: []sqlite.ConfigValue{{Config: sqlite.ConfigTrustedSchema, On: false}},
 	}))
 	if err != nil {
 		return nil, err

@@ -35,7 +35,7 @@ func nameInUse(name string) error {
 		"has left it empty", name)
 }
 
-// restoreInto creates the database of --into with the content, the limit and the foreign keys of the only one of f.
+// restoreInto creates the database of --into with the content, the limit and the settings of the only one of f.
 func (e *Environment) restoreInto(ctx context.Context, f *founding) error {
 	j, from := f.job, f.former.Databases[0]
 	j.progress = startProgress(e.Stderr, "reading "+from.Name)

@@ -26,7 +26,7 @@ func databaseCommand() command {
 			var t target
 			var o databaseOptions
 			flags.Var((*nonEmpty)(&o.maxSize), "max-size", "with create: maximum `SIZE` of the database, like 1GiB (default: the setting databases.max_bytes)")
-			flags.Var(single{(*nonEmpty)(&o.from)}, "from", "with create: copy the content, the maximum size and the setting of foreign keys of the database `NAME`")
+			flags.Var(single{(*nonEmpty)(&o.from)}, "from", "with create: copy the content, the maximum size and the settings of the database `NAME`")
 			withoutVariables(flags, "from")
 			onlyWith(flags, "create", "max-size", "from")
 			flags.BoolVar(&o.yes, "yes", false, "with drop: do not ask")

@@ -49,7 +49,7 @@ func (w *Writer) execute(stmt *sqlite.Stmt, steps func() error) (changed int64, 
 	}
 	w.left.add(&w.Preparer.Analysis, err != nil || w.Conn.SchemaStamp() != schema)
 	if err == nil && w.Conn.SchemaStamp() != schema {
-		w.Preparer.NewTables.Add(&w.Preparer.Analysis)
+		w.noteCreation(&w.Preparer.Analysis)
 	}
 	w.schemaChanged = w.schemaChanged || w.left.schema
 	if err == nil {

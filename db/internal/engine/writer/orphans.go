@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/policy"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
@@ -24,6 +25,13 @@ func (w *Writer) noteOrphans(parent string) (err error) {
 	}
 	w.left.orphans[parent], _, err = w.countOrphans(parent)
 	return err
+}
+
+// noteCreation follows a change of the schema. A table that a rebuild creates again is not new.
+func (w *Writer) noteCreation(f *policy.Analysis) {
+	if _, isRebuilt := w.left.orphans[sqltext.FoldName(f.CreatedTable)]; !isRebuilt {
+		w.Preparer.NewTables.Add(f)
+	}
 }
 
 // checkOrphans returns an error if the rebuilds of a transaction have left new orphans.

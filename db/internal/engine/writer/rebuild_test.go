@@ -120,8 +120,10 @@ func TestRebuildSameAsSQLite(t *testing.T) {
 		"other affinity":   into("id blob collate nocase primary key, n", "select * from p") + replace,
 		"no new name":      whole + "; drop table p",
 		"teardown":         whole + "; drop table p; drop table c; drop table g",
-		"filled again": `create temp table saved as select * from p; drop table p;
-			create table p(id text collate nocase primary key, n); insert into p select * from saved`,
+		"filled again, then converted": `create temp table saved as select * from p; drop table p;
+			create table p(id text collate nocase primary key, n); insert into p select * from saved;
+			drop table saved; create table x(id text collate nocase primary key, n); insert into x select id, -n from p;
+			drop table p; alter table x rename to p`,
 	} {
 		for _, action := range []string{
 			"cascade", "set null", "restrict", "no action", "no action deferrable initially deferred",
