@@ -296,7 +296,7 @@ func (l *link) serveInquiry(s *Stream) {
 	defer s.finish(sqlconn.FinishTimeout)
 	e, inquiry := l.endpoint, new(peerpb.Inquiry)
 	if err := s.recvWithin(e.config.Limits.FirstFrame, inquiry, maxInquiry); err != nil {
-		l.closeIfInvalid(err)
+		l.closeIfMalformed(err)
 		return
 	}
 	var found []*peerpb.Presence_Process

@@ -238,6 +238,14 @@ func (l *link) closeIfInvalid(err error) {
 	shut(l.conn, codeProtocol, err.Error())
 }
 
+// closeIfMalformed closes the connection if the peer has sent something invalid on a stream that it may end or cancel
+// at any byte, even before the header has arrived.
+func (l *link) closeIfMalformed(err error) {
+	if errors.As(err, new(*mismatch)) || errors.Is(err, wire.ErrFrame) || errors.Is(err, wire.ErrFrameTooLarge) {
+		l.closeIfInvalid(err)
+	}
+}
+
 // errStreamEnded is returned if the peer ends its stream for appends before the connection.
 var errStreamEnded = errors.New("the peer ended its stream for appends")
 

@@ -101,7 +101,7 @@ func (l *link) serveStream(s *Stream) {
 		peerpb.StreamHeader_KIND_SNAPSHOT, peerpb.StreamHeader_KIND_INQUIRY)
 	switch {
 	case err != nil:
-		l.closeIfInvalid(err)
+		l.closeIfMalformed(err)
 		s.Close()
 	case !l.authentic():
 		s.Close()
@@ -133,7 +133,7 @@ func (l *link) serveKey(s *Stream) {
 	defer s.finish(sqlconn.FinishTimeout)
 	offer := new(peerpb.KeyOffer)
 	if err := s.recvWithin(l.endpoint.config.Limits.FirstFrame, offer, maxKey); err != nil {
-		l.closeIfInvalid(err)
+		l.closeIfMalformed(err)
 		return
 	}
 	err := errors.New("it accepts no keys")

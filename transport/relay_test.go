@@ -10,6 +10,8 @@ import (
 
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/transport/wire"
+	"github.com/rsqld/rsqld/transport/wire/peerpb"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -168,6 +170,32 @@ func TestStreamOfUnknownKind(t *testing.T) {
 	r.logs.await(t, "lost the connection with a peer", "node=1 peer=2", "node 1 opened a stream of kind 99")
 	if got := b.Counters().Disconnected; got != 1 {
 		t.Errorf("counted %d, want 1", got)
+	}
+}
+
+// A stream that is cancelled before its header or its first frame leaves the connection open.
+func TestCancelledStream(t *testing.T) {
+	r := newRealm(t)
+	a, b := r.start(1), r.start(2)
+	meet(t, a, b)
+	for _, kind := range []peerpb.StreamHeader_Kind{0, peerpb.StreamHeader_KIND_KEY, peerpb.StreamHeader_KIND_INQUIRY} {
+		str, err := a.linkTo(2).conn.OpenStreamSync(timeout(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if kind != 0 {
+			header, err := wire.AppendFrame(nil, a.header(2, kind))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := str.Write(header); err != nil {
+				t.Fatal(err)
+			}
+		}
+		str.CancelWrite(streamClosed)
+		if _, err := io.ReadAll(str); err != nil || b.Counters().Disconnected != 0 {
+			t.Fatalf("kind %v: the peer has closed %d connections: %v", kind, b.Counters().Disconnected, err)
+		}
 	}
 }
 

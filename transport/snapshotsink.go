@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/transport/internal/sqlconn"
-	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/peerpb"
 )
 
@@ -219,12 +218,5 @@ func (c *incomingChunk) receive(stream snapshotStream, stall time.Duration) (chu
 func (c *incomingChunk) close() {
 	if c.unpacker != nil {
 		c.unpacker.close()
-	}
-}
-
-// closeIfMalformed is closeIfInvalid for a stream that the sender may cancel at any time.
-func (l *link) closeIfMalformed(err error) {
-	if errors.Is(err, wire.ErrFrame) || errors.Is(err, wire.ErrFrameTooLarge) {
-		l.closeIfInvalid(err)
 	}
 }
