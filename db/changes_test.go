@@ -10,6 +10,7 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/engine"
 )
 
 // A reader of changes continues after a restart of its node without loss or repetition. If the node has lost its recorded
@@ -130,4 +131,31 @@ func TestChangesOfCreatedTable(t *testing.T) {
 			t.Errorf("the rows of t%d begin with %v, want %s", i, got, want)
 		}
 	}
+}
+
+// The rowid does not hide a column. Before execution version 6 it does, as on the nodes of earlier releases.
+func TestChangesWithoutNameForRowid(t *testing.T) {
+	dir := t.TempDir()
+	n := openWith(t, db.Config{Data: dir, Settings: map[string]string{"changes.keep": "1h", "cluster.upgrade": "manual"}})
+	conn := open(t, n, dir)
+	mustRun(t, conn, "create table t(ROWID, oid, _rowid_, Rowid_)")
+	expect := func(want string) {
+		t.Helper()
+		index := indexOf(t, conn, driver.Request{SQL: "insert into t values(5, 6, 7, 8)"})
+		for change, err := range open(t, n, dir).Changes(t.Context(), index) {
+			noError(t, err)
+			if change.Operation == driver.OperationPosition {
+				continue
+			}
+			if got := fmt.Sprint(change.Columns, change.After); got != want {
+				t.Errorf("got %s, want %s", got, want)
+			}
+			break
+		}
+	}
+	expect("[rowid__ ROWID oid _rowid_ Rowid_] [1 5 6 7 8]")
+	for range engine.NewestVersion - 5 {
+		mustControl(t, conn, "upgrade", "back")
+	}
+	expect("[rowid ROWID oid _rowid_ Rowid_] [2 5 6 7 8]")
 }

@@ -117,6 +117,8 @@ const (
 	indexedPrefixes Rule = 6
 	// LoadableShadows: UnobstructedShadows does not apply while foreign keys are off, as they are in every dump.
 	LoadableShadows Rule = 6
+	// DistinctRowids: in the change feed, the rowid never has the name of a column.
+	DistinctRowids Rule = 6
 	// RecordedOrigins: a database can have the setting restore.origin.
 	RecordedOrigins Rule = 6
 	// generatedSeries: the function generate_series exists.

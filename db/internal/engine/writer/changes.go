@@ -20,8 +20,8 @@ import (
 type recorder struct {
 	log *changes.Log // nil in a trial
 	on  bool
-	// replayable reports whether the rule model.ReplayableChanges applies.
-	replayable bool
+	// replayable and distinctRowids report whether the rules model.ReplayableChanges and model.DistinctRowids apply.
+	replayable, distinctRowids bool
 	// muted is set while an entry is executed before it is committed.
 	muted bool
 	// records reports that the current entry is recorded. index is its index, or 0 in a rehearsal.
@@ -126,12 +126,12 @@ type recordedTable struct {
 }
 
 // describeTable describes rows with all columns, or only with those of the key.
-func describeTable(t sqlite.ChangedTable, onlyKey bool) *recordedTable {
+func (r *recorder) describeTable(t sqlite.ChangedTable, onlyKey bool) *recordedTable {
 	isKey := func(c sqlite.ChangedColumn) bool { return c.IsKey }
 	var d recordedTable
 	var columns, keys []byte // packed names
 	if !slices.ContainsFunc(t.Columns, isKey) {
-		d.rowid = freeRowidName(func(name string) bool {
+		d.rowid = r.freeRowidName(func(name string) bool {
 			return slices.ContainsFunc(t.Columns, func(c sqlite.ChangedColumn) bool {
 				return sqltext.FoldName(c.Name) == name
 			})
@@ -150,10 +150,15 @@ func describeTable(t sqlite.ChangedTable, onlyKey bool) *recordedTable {
 	return &d
 }
 
-// freeRowidName returns the first name of the rowid that no column has.
-func freeRowidName(taken func(name string) bool) string {
+// freeRowidName returns the first name of the rowid that no column has. If SQL has no name left for it, the rows still
+// need a key, which gets a name with trailing underscores.
+func (r *recorder) freeRowidName(taken func(name string) bool) string {
 	i := slices.IndexFunc(rowidNames, func(name string) bool { return !taken(name) })
-	return rowidNames[max(i, 0)]
+	name := rowidNames[max(i, 0)]
+	for r.distinctRowids && taken(name) {
+		name += "_"
+	}
+	return name
 }
 
 var changeNames = map[sqlite.Op]string{
@@ -169,7 +174,7 @@ func (r *recorder) change(c *sqlite.Change) {
 	}
 	err := r.pack(c, t)
 	if err == nil && len(r.event) > changes.MaxEventBytes {
-		err = r.pack(c, describeTable(c.Table(), true))
+		err = r.pack(c, r.describeTable(c.Table(), true))
 	}
 	if err != nil {
 		r.fail(fmt.Errorf("reading a changed row of %s: %w", c.Table().Name, err))
@@ -189,7 +194,7 @@ func (r *recorder) table(c *sqlite.Change) *recordedTable {
 		return d
 	}
 	if t := c.Table(); c.IsMain() && !strings.HasPrefix(t.Name, "sqlite_") {
-		d = describeTable(t, false)
+		d = r.describeTable(t, false)
 	}
 	if r.tables == nil || len(r.tables) >= maxDescribed {
 		r.tables = make(map[sqlite.TableID]*recordedTable)
@@ -337,13 +342,13 @@ func (r *recorder) recordRows(conn *sqlite.Conn, table string) error {
 		t.Columns = append(t.Columns, sqlite.ChangedColumn{Name: all.ColumnName(i)})
 	}
 	all.Release()
-	d := describeTable(t, false)
+	d := r.describeTable(t, false)
 	var rowid int64 // the new rows have consecutive ones, and the result may have no room for another column
 	return model.Query(conn, "SELECT * FROM "+quoted, func(s *sqlite.Stmt) error {
 		rowid++
 		r.packSelected(rowid, s, d)
 		if len(r.event) > changes.MaxEventBytes {
-			r.packSelected(rowid, s, describeTable(t, true))
+			r.packSelected(rowid, s, r.describeTable(t, true))
 		}
 		r.log.Add(r.event)
 		return nil

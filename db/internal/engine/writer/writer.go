@@ -182,6 +182,7 @@ func (w *Writer) Load() error {
 // follow enables or disables the recording of changes. The caller must clear the statement cache.
 func (w *Writer) follow(on bool) {
 	w.changes.on, w.changes.replayable = on, w.Follows(model.ReplayableChanges)
+	w.changes.distinctRowids = w.Follows(model.DistinctRowids)
 	if !on {
 		w.Conn.SetChangeHook(nil)
 		return
