@@ -75,11 +75,13 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 	if n.config.Archive != nil {
 		archivedIndex = n.archivedIndex
 	}
+	n.keeper.NoteVote(recovered.HardState)
+	machine := heal.Machine(n.measured.Machine(n.databases, n.tracer), n.onDoubt, n.databases.Waiting)
 	n.replica, err = replica.Open(replica.Config{
 		Archived: archivedIndex,
 		ID:       n.self.Node, Seed: n.config.seed(), Recovered: recovered,
-		WAL:             measure.TraceLog(heal.Log(log, n.databases.Verdicts()), n.tracer),
-		Machine:         heal.Machine(n.measured.Machine(n.databases, n.tracer), n.onDoubt, n.databases.Waiting),
+		WAL:             measure.TraceLog(heal.Log(log, n.databases.Verdicts(), n.keeper.NoteVote), n.tracer),
+		Machine:         n.keeper.Watch(machine, log),
 		Transport:       measure.TraceTransport(n.endpoint, n.tracer),
 		Snapshots:       snapshotSender{n},
 		OnApplied:       n.onApplied,

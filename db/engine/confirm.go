@@ -77,7 +77,7 @@ func (ds *doubts) at(index raft.Index, isApplied bool) (extended int) {
 // resolveDoubt returns nil if the doubtful error of an entry is its result. The entry has rolled the batch back.
 func (e *Engine) resolveDoubt(r *Result) error {
 	if e.config.ConfirmErrors && model.LoggedVerdicts.In(e.Execution()) {
-		return r.Err
+		return statementError{r.Err}
 	}
 	if err := e.checkStructure(e.lifetime.Load()); err != nil {
 		return errors.Join(r.Err, err)

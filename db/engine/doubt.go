@@ -34,6 +34,13 @@ func (e *DoubtError) Error() string {
 
 func (e *DoubtError) Unwrap() error { return e.Err }
 
+// statementError marks a doubtful code of SQLite that a statement of a user has returned.
+type statementError struct{ error }
+
+func (e statementError) Unwrap() error { return e.error }
+
+func isOfStatement(err error) bool { return errors.As(err, new(statementError)) }
+
 // suspicion narrows the error of a batch down to one entry. It is guarded by the writer's lock.
 type suspicion struct {
 	// through is the last entry that the batch may have had. Up to it, each entry is a batch.
@@ -44,7 +51,7 @@ type suspicion struct {
 
 // examine handles the doubtful error of a batch. It returns nil if the entries must be executed again.
 func (e *Engine) examine(batch []model.Entry, err error) error {
-	if Damaged(err) {
+	if Damaged(err) || isOfStatement(err) {
 		if damage := e.checkStructure(e.lifetime.Load()); damage != nil {
 			return errors.Join(err, damage)
 		}
@@ -77,6 +84,7 @@ func (e *Engine) raiseDoubt(entry model.Entry, cause error) (err error) {
 		e.doubt.Store(nil)
 		return errors.Join(cause, err)
 	}
+	d.Case.IsKnown = isOfStatement(cause)
 	e.doubt.Store(d)
 	return d
 }

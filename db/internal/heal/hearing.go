@@ -60,7 +60,8 @@ func (h *hearing) silent() []raft.ID {
 	})
 }
 
-// permitsVerdict reports whether this node leads, and has proof that no client was told of a success.
+// permitsVerdict reports whether this node leads, and has proof that no client was told of a success. For a
+// known error it suffices that a majority has it, and that this node has heard of no success.
 func (h *hearing) permitsVerdict() bool {
 	switch {
 	case h.status.Role != raft.Leader, !h.doubt.Case.CanFail(), h.answers.with(verdict.Executed, h.witnesses) != nil:
@@ -70,6 +71,6 @@ func (h *hearing) permitsVerdict() bool {
 	case len(h.silent()) == 0:
 		return true
 	}
-	return h.status.Term == h.doubt.Case.Entry.Term && !h.wasRefuted &&
+	return (h.doubt.Case.IsKnown || h.status.Term == h.doubt.Case.Entry.Term) && !h.wasRefuted &&
 		h.answers.hasMajority(h.doubt.Extended, h.status.Configuration.Voters)
 }

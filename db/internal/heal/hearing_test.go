@@ -18,6 +18,7 @@ func TestHearing(t *testing.T) {
 		answers    testimony
 		wasRefuted bool
 		isNoop     bool
+		isKnown    bool
 		permits    bool
 		executor   raft.ID
 	}{
@@ -35,6 +36,14 @@ func TestHearing(t *testing.T) {
 		"success of a follower":     {leader: 2, term: 2, answers: testimony{1: mine, 3: executed}},
 		"as a former leader":        {leader: 2, term: 3, answers: testimony{3: executed}, wasRefuted: true, executor: 3},
 		"verdict under way":         {leader: 2, term: 2, answers: testimony{1: mine, 2: verdict.Replaced}},
+
+		"known, majority": {isKnown: true, leader: 1, term: 3, answers: testimony{1: mine, 2: mine}, permits: true},
+		"known, alone":    {isKnown: true, leader: 1, term: 3, answers: testimony{1: mine}},
+		"known, unlike":   {isKnown: true, leader: 1, term: 3, answers: testimony{1: mine, 2: other}},
+		"known, refuted":  {isKnown: true, leader: 1, term: 3, answers: testimony{1: mine, 2: mine}, wasRefuted: true},
+		"known, one success": {
+			isKnown: true, leader: 1, term: 3, answers: testimony{1: mine, 2: mine, 3: executed}, executor: 3,
+		},
 	} {
 		entry := raft.Entry{ID: raft.EntryID{Term: 2, Index: 9}, Kind: raft.EntryCommand}
 		if test.isNoop {
@@ -44,6 +53,7 @@ func TestHearing(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		c.IsKnown = test.isKnown
 		voters := []raft.ID{1, 2, 3}
 		h := hearing{
 			doubt:     &engine.DoubtError{Index: 9, Extended: mine, Case: c},

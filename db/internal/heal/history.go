@@ -62,6 +62,8 @@ type Incident struct {
 	Stopped bool `json:"stopped,omitempty"`
 	// Sound contains the voters that had the right copy.
 	Sound []raft.ID `json:"sound,omitempty"`
+	// Overruling is the verdict that is the reason of the incident, or zero.
+	Overruling Overruling `json:"overruling,omitzero"`
 }
 
 // IsOpen reports whether the copy is still in question.
@@ -179,6 +181,18 @@ func (h *History) contest(index raft.Index) {
 	h.change(func(r *records) { r.contest(index, "only some nodes may have executed an entry", h.now()) })
 }
 
+// overrule records an Overruling, unless it is known.
+func (h *History) overrule(o Overruling) {
+	h.change(func(r *records) {
+		if !slices.ContainsFunc(r.Incidents, func(in Incident) bool { return in.Overruling == o }) {
+			r.Incidents = append(r.Incidents, Incident{
+				Kind: Contested, Reason: "an entry of an earlier leader has failed", Time: h.now(),
+				Since: o.Verdict, Found: o.Verdict, Repaired: o.Verdict, Overruling: o,
+			})
+		}
+	})
+}
+
 func (r *records) contest(index raft.Index, reason string, now time.Time) {
 	isSame := func(in Incident) bool { return in.Kind == Contested && in.Found == index }
 	if !slices.ContainsFunc(r.Incidents, isSame) {
@@ -200,6 +214,9 @@ func (h *History) open(incidents ...Incident) (isNew bool) {
 			}
 			if old.Kind != in.Kind && (old.Kind == Disputed || in.Kind == Diverged) {
 				old.Kind, old.Reason, old.Sound, isNew = in.Kind, in.Reason, in.Sound, true
+			}
+			if in.Overruling.Entry != 0 { // it names the write, which a comparison cannot
+				old.Reason, old.Overruling = in.Reason, in.Overruling
 			}
 			old.Results, old.Acknowledged = old.Results || in.Results, old.Acknowledged || in.Acknowledged
 			old.Stopped = old.Stopped || in.Stopped

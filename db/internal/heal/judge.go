@@ -109,9 +109,6 @@ func (j *Judge) decide(ctx context.Context, doubt *engine.DoubtError) error {
 		exists, isCommitted := j.Databases.Verdicts().Has(doubt.Index)
 		switch {
 		case isCommitted && !doubt.Case.IsFailure:
-			if status := j.Replica.Status(); status.Term != doubt.Case.Entry.Term {
-				j.History.contest(status.Last.Index) // a leader that was removed may have archived other results
-			}
 			j.logFailure(doubt)
 			return nil
 		case exists && !isCommitted:

@@ -43,6 +43,8 @@ type Keeper struct {
 	KeeperConfig
 	// sender and donor are the nodes whose snapshot and whose copy of one database were last received.
 	sender, donor atomic.Uint64
+	// campaigned is the last term in which this node is known to have voted for itself.
+	campaigned atomic.Uint64
 	// judging is shared while an incident is open and its database still usable, so that settle does not close it.
 	judging sync.RWMutex
 	// received holds a signal when a file from another node has become usable.
@@ -112,6 +114,7 @@ func (k *Keeper) Replacing(rp files.Replacement) {
 			})
 		}
 	}
+	k.noteOverruled(rp.Old)
 	kept := k.keep(rp)
 	k.History.change(func(r *records) {
 		for id := range rp.Old {

@@ -83,17 +83,21 @@ func ReadVerdicts(log *wal.WAL, databases *engine.Set) error {
 	return nil
 }
 
-// Log returns a log that tells a book of each verdict that it stores.
-func Log(log replica.Log, book *verdict.Book) replica.Log { return judgedLog{log, book} }
+// Log returns a log that tells a book of each verdict that it stores, and calls voted with each state of Raft.
+func Log(log replica.Log, book *verdict.Book, voted func(raft.HardState)) replica.Log {
+	return judgedLog{log, book, voted}
+}
 
 type judgedLog struct {
 	replica.Log
-	book *verdict.Book
+	book  *verdict.Book
+	voted func(raft.HardState)
 }
 
 func (l judgedLog) Append(writes ...*raft.Write) error {
 	for _, w := range writes {
 		l.book.Stored(w.Entries)
+		l.voted(w.HardState)
 	}
 	return l.Log.Append(writes...)
 }

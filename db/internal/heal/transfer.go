@@ -54,6 +54,7 @@ func (hl *Healer) ReceiveSnapshot(from raft.ID, encoded *peerpb.SnapshotManifest
 	if has := hl.databases.Applied(); manifest.Applied.Index < has || manifest.Applied.Index == has && !hl.requests.needs.Load() {
 		return nil, nil
 	}
+	hl.learnOverrulings(hl.life.Context())
 	in, err := hl.arrivals.Receive(manifest)
 	if err != nil {
 		return nil, err

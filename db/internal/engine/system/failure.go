@@ -26,11 +26,17 @@ func (t *Tables) Fail(index raft.Index, c *commandpb.Command) (*model.Result, er
 }
 
 // CheckVerdict executes a Verdict. It reports damage if this copy has executed the entry instead of its replacement.
-// Verdicts are in the order of their entries, so a copy that has obeyed a later one has known this one too.
 func (t *Tables) CheckVerdict(v *commandpb.Verdict) error {
-	failed, _, err := t.readCounter(failedCounter)
-	if err == nil && uint64(failed) < v.Index {
+	lacks, err := t.LacksFailure(raft.Index(v.Index))
+	if lacks {
 		return model.Damagef("this copy has executed entry %d, which has failed in the cluster", v.Index)
 	}
 	return err
+}
+
+// LacksFailure reports whether this copy has executed no Failure at an index or after it. Only the newest one has a
+// mark, so a wrong success before that is left to the comparison of result chains.
+func (t *Tables) LacksFailure(index raft.Index) (bool, error) {
+	failed, _, err := t.readCounter(failedCounter)
+	return err == nil && raft.Index(failed) < index, err
 }

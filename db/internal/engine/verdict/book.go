@@ -67,7 +67,7 @@ func (b *Book) Decide(c *Case) {
 
 func (b *Book) note(entries []raft.Entry, areCommitted bool) {
 	for _, entry := range entries {
-		if v := verdictIn(entry); v != nil && raft.Index(v.Index) < entry.ID.Index {
+		if v := In(entry).GetVerdict(); v != nil && raft.Index(v.Index) < entry.ID.Index {
 			b.add(raft.Index(v.Index), ruling{entry.ID.Index, areCommitted, v.Replacement})
 		}
 	}
@@ -127,11 +127,11 @@ func (b *Book) Replace(entries []raft.Entry) ([]raft.Entry, error) {
 // The numbers of two fields of commandpb.Command.
 const verdictField, failureField = 39, 40
 
-// verdictIn returns the Verdict of an entry, or nil. It decodes no other command.
-func verdictIn(entry raft.Entry) *commandpb.Verdict {
+// In returns the command of an entry with a Verdict, or nil. It decodes no other command.
+func In(entry raft.Entry) *commandpb.Command {
 	if !model.HasField(entry, verdictField) {
 		return nil
 	}
 	c, _ := command.Decode(entry.Data) // the applier reports the error
-	return c.GetVerdict()
+	return c
 }

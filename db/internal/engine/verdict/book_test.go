@@ -63,22 +63,22 @@ func TestBookFollowsTheLog(t *testing.T) {
 
 func TestNoVerdictOnVerdicts(t *testing.T) {
 	v := verdictOn(t, 1, 2, "")
-	failure := caseOf(t, entryAt(1, verdictIn(v).Replacement), "")
+	failure := caseOf(t, entryAt(1, In(v).GetVerdict().Replacement), "")
 	if caseOf(t, v, "").CanFail() || failure.CanFail() || !failure.IsFailure {
 		t.Error("a Verdict or a Failure can be replaced")
 	}
 }
 
-// FuzzVerdict proves that any cause has a verdict, and that verdictIn finds what the decoder finds.
+// FuzzVerdict proves that any cause has a verdict, and that In finds what the decoder finds.
 func FuzzVerdict(f *testing.F) {
 	f.Add(verdictOn(f, 1, 2, "a").Data)
 	f.Add([]byte("\xff" + strings.Repeat("ß", maxCause)))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if _, err := command.Decode(verdictIn(verdictOn(t, 1, 2, string(data))).Replacement); err != nil {
+		if _, err := command.Decode(In(verdictOn(t, 1, 2, string(data))).GetVerdict().Replacement); err != nil {
 			t.Error(err)
 		}
 		c, err := command.Decode(data)
-		if found := verdictIn(entryAt(2, data)); (found != nil) != (c.GetVerdict() != nil) {
+		if found := In(entryAt(2, data)).GetVerdict(); (found != nil) != (c.GetVerdict() != nil) {
 			t.Errorf("found %v in %v, %v", found, c, err)
 		}
 	})

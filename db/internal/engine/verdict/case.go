@@ -32,6 +32,9 @@ type Case struct {
 	Database model.DatabaseID
 	// IsFailure reports that a verdict has replaced the entry, and that the node cannot execute that Failure either.
 	IsFailure bool
+	// IsKnown reports that a statement has returned a code of SQLite on an intact file, as it does for a wrong index.
+	// Plain SQL can cause that, so a majority decides it in any term.
+	IsKnown bool
 	// replacement is nil if the entry cannot be replaced.
 	replacement []byte
 }
