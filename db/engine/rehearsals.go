@@ -20,6 +20,7 @@ func (e *Engine) newRunner() *rehearsal.Runner {
 	return rehearsal.NewRunner(rehearsal.Config{
 		Writers: e.txns, Open: e.openUsable, BeforeBatch: e.beforeBatch, AgeAfter: e.nodeAge,
 		Failed:     func(err error) { e.noteDamage(e.generation.Load(), err) },
+		CheckPages: e.checkStructure,
 		GuardSpace: e.guardSpace, Room: &e.room,
 		Limits: e.limits, Turns: e.rehearsalTurns, Counts: &e.rehearsed, Log: e.log,
 	})

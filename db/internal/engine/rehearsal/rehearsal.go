@@ -113,7 +113,7 @@ func (r *Rehearsal) execute(w *writer.Writer) Outcome {
 	if cause := context.Cause(r.ctx); cause != nil {
 		return Outcome{Err: cause}
 	}
-	if err != nil {
+	if model.Damaged(err) && (!r.options.IsFollower || model.Damaged(r.runner.config.CheckPages(r.ctx))) {
 		r.runner.config.Failed(err)
 	}
 	var footprint sqlite.Footprint

@@ -36,6 +36,8 @@ type Config struct {
 	AgeAfter    func(clock int64) int64
 	// Failed receives the errors that may show damage.
 	Failed func(error)
+	// CheckPages returns an error unless all committed pages can be read.
+	CheckPages func(context.Context) error
 	// GuardSpace empties the write-ahead log if the disk is getting too small for it.
 	GuardSpace func(*txn.Hold)
 	Room       *room.Room
@@ -76,6 +78,8 @@ type Options struct {
 	User share.User
 	// UsesReserve lets the write use the reserve of the disk, because it may free space.
 	UsesReserve bool
+	// IsFollower keeps a wrong index from counting as damage. All nodes may have it, and would be unready together.
+	IsFollower bool
 }
 
 // Start begins the rehearsal of a command with the field Rehearsed, and discards any other. The caller must not change
