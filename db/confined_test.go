@@ -60,7 +60,7 @@ func TestTransactionTimeOfBoundUsers(t *testing.T) {
 		mustControl(t, root, "set", "sql.long_jobs.shop=on")
 		check("with the setting", shop, "")
 		check("with the setting of another database", ann, "sql.long_jobs.default")
-		mustControl(t, root, "set", "sql.long_jobs.shop=off")
+		mustControl(t, root, "set", "sql.long_jobs=", "sql.long_jobs.default=off", "sql.long_jobs.shop=off")
 		mustControl(t, root, "database", "drop", "shop")
 		check("in the only database", ann, "")
 		mustControl(t, root, "database", "create", "shop")

@@ -2,7 +2,7 @@ package db_test
 
 import (
 	"fmt"
-	"strings"
+	"slices"
 	"testing"
 
 	"github.com/rsqld/rsqld/db/driver"
@@ -18,8 +18,7 @@ var rebuilds = map[string][]string{
 	"Django": {"PRAGMA foreign_keys = OFF", "PRAGMA foreign_keys", "BEGIN", `CREATE TABLE "new__p" ("id" integer NOT NULL PRIMARY KEY, "price" real)`,
 		`INSERT INTO "new__p" ("id", "price") SELECT "id", "price" FROM "p"`, `DROP TABLE "p"`, `ALTER TABLE "new__p" RENAME TO "p"`, "PRAGMA foreign_key_check",
 		"COMMIT", "PRAGMA foreign_keys = ON"},
-	// Inside the transaction PRAGMA foreign_keys has no effect: SQLite deletes the rows of c, and the check for those
-	// of d is deferred. The cluster refuses the DROP TABLE until a DELETE has asked for that.
+	// Inside the transaction PRAGMA foreign_keys has no effect, so only the default of a file keeps the rows of c.
 	"Rails": {"BEGIN", "PRAGMA foreign_keys", "PRAGMA defer_foreign_keys", "PRAGMA defer_foreign_keys = ON", "PRAGMA foreign_keys = OFF",
 		`CREATE TEMPORARY TABLE "ap" ("id" integer PRIMARY KEY, "price" int)`, `INSERT INTO "ap" SELECT * FROM "p"`, `DROP TABLE "p"`,
 		`CREATE TABLE "p" ("id" integer PRIMARY KEY, "price" real)`, `INSERT INTO "p" SELECT * FROM "ap"`, `DROP TABLE "ap"`, "PRAGMA defer_foreign_keys = 0",
@@ -230,18 +229,11 @@ func TestSessionValues(t *testing.T) {
 	}
 	part("rebuilt tables", func(t *testing.T, c *cluster, leader, follower int) {
 		for name, requests := range rebuilds {
-			want := plainRebuild(t, requests)
+			want := plainRebuild(t, slices.Concat(
+				[]string{"PRAGMA foreign_keys=off"}, requests, []string{"PRAGMA foreign_keys=on"}))
 			for _, conn := range []*driver.Conn{c.open(leader), c.open(follower)} {
 				mustRun(t, conn, beforeRebuild)
 				for _, sql := range requests {
-					if name == "Rails" && sql == `DROP TABLE "p"` {
-						_, err := run(t, conn, driver.Request{SQL: sql})
-						if err == nil || !strings.Contains(err.Error(), `first run DELETE FROM "p"`) {
-							t.Errorf("%s: %s: %v, want a refusal", name, sql, err)
-						}
-						expect(t, conn, driver.Request{SQL: "SELECT count(*) FROM c"}, "[[3]]")
-						mustRun(t, conn, `DELETE FROM "p"`)
-					}
 					// database/sql sends a text with several statements like this.
 					if _, err := run(t, conn, driver.Request{SQL: sql, Atomic: true}); err != nil {
 						t.Errorf("%s: %s: %v", name, sql, err)

@@ -208,9 +208,10 @@ func (t *Tx) finish(ctx context.Context) (steps *commandpb.Transaction, failed *
 		}
 	}
 	t.setCommitting(true)
-	finished := task.Extend(ctx, t.isWriting)
+	if !t.body.KeepsLock() { // it repeats its statements, which may have become long
+		defer task.Extend(ctx, t.isWriting)()
+	}
 	steps, err := t.body.Finish(ctx)
-	finished()
 	if err == nil && steps != nil {
 		t.isLocked = false
 		return steps, nil
