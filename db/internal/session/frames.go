@@ -187,6 +187,7 @@ func (l *frameLoop) serveFrame(ctx context.Context) error {
 		isKept, failed = s.accept(ctx, frame, frameBytes)
 	case errors.Is(err, transport.ErrBuffers):
 		failed = fault.Busy(err.Error())
+	case s.server.life.Context().Err() != nil: // the session ends with the error of a closing node
 	case !errors.Is(err, io.EOF) && ctx.Err() == nil && s.stream.Context().Err() == nil:
 		failed = fault.Protocol("reading a frame: %v", err)
 	}
