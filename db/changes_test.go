@@ -136,7 +136,8 @@ func TestChangesOfCreatedTable(t *testing.T) {
 // The rowid does not hide a column. Before execution version 6 it does, as on the nodes of earlier releases.
 func TestChangesWithoutNameForRowid(t *testing.T) {
 	dir := t.TempDir()
-	n := openWith(t, db.Config{Data: dir, Settings: map[string]string{"changes.keep": "1h", "cluster.upgrade": "manual"}})
+	settings := map[string]string{"changes.keep": "1h", "cluster.upgrade": "manual"}
+	n := openWith(t, db.Config{Data: dir, Settings: settings})
 	conn := open(t, n, dir)
 	mustRun(t, conn, "create table t(ROWID, oid, _rowid_, Rowid_)")
 	expect := func(want string) {

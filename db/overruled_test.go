@@ -97,7 +97,8 @@ func TestLostLeaderIsOverruled(t *testing.T) {
 					!strings.Contains(survey, fmt.Sprint("has executed entry ", failed)) {
 					c.Errorf("the status is %s", survey)
 				}
-				kept, err := sqlite.Open(filepath.Join(c.Node(1).Dir(), "replaced", c.database+".sqlite"), sqlite.Options{})
+				file := filepath.Join(c.Node(1).Dir(), "replaced", c.database+".sqlite")
+				kept, err := sqlite.Open(file, sqlite.Options{})
 				noError(c, err)
 				defer kept.Close()
 				if got, err := model.QueryInt(kept, "select min(rowid) from t"); got != 2 {

@@ -79,7 +79,9 @@ func (co *Coordinator) start(ctx context.Context, id string, whole Part) (*rehea
 	if r := e.Rehearsals().Current(); r.Is(c) {
 		return r, nil
 	}
-	options := rehearsal.Options{User: share.NewUser(whole.User, ""), UsesReserve: disk.UsesReserve(c), IsFollower: true}
+	options := rehearsal.Options{
+		User: share.NewUser(whole.User, ""), UsesReserve: disk.UsesReserve(c), IsFollower: true,
+	}
 	r, err := e.Rehearsals().Start(c, options)
 	if err == nil {
 		co.follow(id, r)
