@@ -31,7 +31,8 @@ func TestStoredSearch(t *testing.T) {
 		if !searches {
 			continue
 		}
-		if err := e.CheckSchema(t.Context(), Version{Number: 5, Library: sqlite.Newest}); !errors.Is(err, ErrIncompatible) {
+		earlier := Version{Number: 5, Library: sqlite.Newest}
+		if err := e.CheckSchema(t.Context(), earlier); !errors.Is(err, ErrIncompatible) {
 			t.Errorf("the way back: %v", err)
 		}
 		if got := rowsOf(t, e, "select * from urgent"); got != "[urgent] mail<urgent> mail" {

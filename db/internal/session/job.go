@@ -57,7 +57,8 @@ func kindOf(statements []*sqlpb.Statement) (kind jobKind) {
 // script may have a million.
 func kindOfStatement(statement string) jobKind {
 	switch keyword := sqltext.First(statement); {
-	case keyword.Is("create", "alter", "drop", "reindex", "analyze"), keyword.Is("pragma") && pragmaName(statement) == "optimize",
+	case keyword.Is("create", "alter", "drop", "reindex", "analyze"),
+		keyword.Is("pragma") && pragmaName(statement) == "optimize",
 		keyword.Is("insert") && policy.MaintainsIndex(statement):
 		return schemaJob
 	case keyword.Is("pragma") && slices.Contains(checks, pragmaName(statement)), keyword.Is("select") && selectsCheck(statement):
@@ -107,8 +108,8 @@ func (s *Session) IsConfined() bool {
 	return bound != "" && s.server.databases.Confines(bound)
 }
 
-// adviseLongJobs completes the error of a read that has exceeded its time although it would be a job, if the user were not
-// confined.
+// adviseLongJobs completes the error of a read that has exceeded its time although it would be a job, if the user were
+// not confined.
 func (e *execution) adviseLongJobs(err error) error {
 	s := e.session
 	isLate := errors.Is(err, engine.ErrReaderTimeout)

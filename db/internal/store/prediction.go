@@ -15,7 +15,8 @@ const (
 	// largeDatabase is the size in bytes of a database for which changes of the schema and scans of whole tables are
 	// tried first.
 	largeDatabase = 64 << 20
-	// heavyTexts and heavyTextBytes bound the number and the length of the statements that a leader remembers in a textSet.
+	// heavyTexts and heavyTextBytes bound the number and the length of the statements that a leader remembers in a
+	// textSet.
 	heavyTexts     = 512
 	heavyTextBytes = 4 << 10
 )

@@ -21,8 +21,8 @@ import (
 type submission struct {
 	term    raft.Term
 	command *commandpb.Command
-	// need is the disk space in bytes for the pages that it may change, see room.Need. free is the space that enough voters
-	// are known to have, or 0.
+	// need is the disk space in bytes for the pages that it may change, see room.Need. free is the space that enough
+	// voters are known to have, or 0.
 	need, free uint64
 	// alone reports that the caller keeps transactions out until the entry is applied.
 	alone bool

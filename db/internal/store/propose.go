@@ -17,15 +17,15 @@ import (
 	"github.com/rsqld/rsqld/transport/wire"
 )
 
-// Propose adds the database, the time and the seed to a command, proposes it in term, and returns its result after this node has
-// applied it. Errors are those of ProposalError. The error of an applied command is in its result.
+// Propose adds the database, the time and the seed to a command, proposes it in term, and returns its result after this
+// node has applied it. Errors are those of ProposalError. The error of an applied command is in its result.
 func (st *Store) Propose(ctx context.Context, term raft.Term, c *commandpb.Command) (*engine.Result, *fault.Error) {
 	result, _, failed := st.proposeChanges(ctx, term, c, 0)
 	return result, failed
 }
 
-// proposeChanges is Propose for a command whose pages need up to so many bytes on the disk. It also returns how long the
-// command waited for other writers.
+// proposeChanges is Propose for a command whose pages need up to so many bytes on the disk. It also returns how long
+// the command waited for other writers.
 func (st *Store) proposeChanges(
 	ctx context.Context, term raft.Term, c *commandpb.Command, need uint64,
 ) (_ *engine.Result, waited time.Duration, _ *fault.Error) {
@@ -58,8 +58,8 @@ func (st *Store) proposeChanges(
 // maxPendingWrites is the size of the pool of writes. So many ordinary entries take at most about 13 s.
 const maxPendingWrites = 256
 
-// awaitShare limits the entries that a bound user puts before those of other databases. The submission keeps its place until its entry
-// is applied, also if its client leaves.
+// awaitShare limits the entries that a bound user puts before those of other databases. The submission keeps its place
+// until its entry is applied, also if its client leaves.
 func (st *Store) awaitShare(ctx context.Context, s *submission) *fault.Error {
 	user := share.UserOf(ctx)
 	if !user.IsBound() || !st.databases.HasSeveral() {
@@ -83,15 +83,16 @@ func Digest(request proto.Message) uint64 {
 	return max(binary.LittleEndian.Uint64(sum[:]), 1)
 }
 
-// A script is long if its budget, which is twice its work in the trial, has so many steps, or if it needs so many bytes. Each
-// takes about a tenth of a second.
+// A script is long if its budget, which is twice its work in the trial, has so many steps, or if it needs so many
+// bytes. Each takes about a tenth of a second.
 const (
 	longSteps = 4_000_000
 	longBytes = 16 << 20
 )
 
-// enterWrite is fairLock.enter for a command, and completes its submission. A long command holds the lock alone, so that other
-// writers wait unproposed and can fail without an unknown outcome. So does every command on a disk that is nearly full.
+// enterWrite is fairLock.enter for a command, and completes its submission. A long command holds the lock alone, so
+// that other writers wait unproposed and can fail without an unknown outcome. So does every command on a disk that is
+// nearly full.
 func (st *Store) enterWrite(ctx context.Context, s *submission) (leave func(), failed *fault.Error) {
 	c := s.command
 	ahead, enough := st.disk.HaveSpaceAhead()

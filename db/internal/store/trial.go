@@ -33,7 +33,8 @@ func (w *write) try(ctx context.Context) {
 	}
 }
 
-// checkSpace ends the write if the disks are full. A retry of one that was executed needs no space, and gets its result.
+// checkSpace ends the write if the disks are full. A retry of one that was executed needs no space, and gets its
+// result.
 func (w *write) checkSpace(ctx context.Context) {
 	st, c := w.store, w.Command
 	_, w.Failed = st.disk.CheckSpace(c, 0)

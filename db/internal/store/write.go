@@ -42,8 +42,8 @@ type Author interface {
 type Written struct {
 	Result *engine.Result
 	Failed *fault.Error
-	// HasNoEntry reports a failure in a trial or a rehearsal, which does not prevent an earlier attempt from succeeding.
-	// A Result then has no index.
+	// HasNoEntry reports a failure in a trial or a rehearsal, which does not prevent an earlier attempt from
+	// succeeding. A Result then has no index.
 	HasNoEntry bool
 	// IsHeavy reports that an ordinary entry is not enough, as far as is known.
 	IsHeavy bool

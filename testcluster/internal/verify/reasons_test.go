@@ -13,7 +13,7 @@ var reasons = []reason{
 		"the execution version, the settings and the session select them"},
 	{"db/command/commandpb", "FinishDatabase.Settings FinishDatabase.GetSettings", "a copy keeps its settings"},
 	{"db/sqlite", "Footprint Conn.Footprint Conn.Extent", "only SQLite's pager knows the space of a running write"},
-	{"db/engine", "Set.Owed Trial.Growth Engine.WasSlow", "the leader chooses the path of a write and checks its space"},
+	{"db/engine", "Set.Owed Trial.Growth Engine.WasSlow", "they decide the path and the space of a write"},
 	{"transport/wire/sqlpb", "Error.Seen Error.GetSeen", "a read must include what an error has shown"},
 	{"db/engine", "CopySettings", "the program restores a database under another name"},
 	{"db/sqlite", "DescribeBuild", "the engine names the build if its results differ from the stored ones"},

@@ -24,7 +24,8 @@ const (
 	SettingRecursiveTriggers = "sql.recursive_triggers"
 	// SettingLikeBlobs is the default of PRAGMA like_blobs: on or off (default).
 	SettingLikeBlobs = "sql.like_blobs"
-	// SettingQuotedStrings determines whether a name in double quotes is a text if no column has it: on (default) or off.
+	// SettingQuotedStrings determines whether a name in double quotes is a text if no column has it: on (default) or
+	// off.
 	SettingQuotedStrings = "sql.quoted_strings"
 	// SettingLongJobs exempts the users who are bound to a database from Set.Confines: on (default) or off.
 	SettingLongJobs = "sql.long_jobs"

@@ -32,8 +32,8 @@ func indexCommand(statement string) (command, next string) {
 	return "", ""
 }
 
-// MaintainsIndex reports whether a statement looks like a command that reads or writes a whole full-text index. The meter
-// counts little of this work.
+// MaintainsIndex reports whether a statement looks like a command that reads or writes a whole full-text index. The
+// meter counts little of this work.
 func MaintainsIndex(statement string) bool {
 	command, _ := indexCommand(statement)
 	switch sqltext.FoldName(strings.Trim(command, `'"`)) {

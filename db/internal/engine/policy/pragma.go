@@ -206,7 +206,8 @@ func (f *Analysis) checkForeignKeyPragma(name string, a sqlite.Action) *model.Po
 	case !a.HasArg2:
 	case name == "foreign_keys":
 		f.ForeignKeys = &on
-	case name == "defer_foreign_keys" && !on && f.violated && (a.Arg2 == checked || !model.KeptReferences.In(f.version)):
+	case name == "defer_foreign_keys" && !on && f.violated &&
+		(a.Arg2 == checked || !model.KeptReferences.In(f.version)):
 		return model.NotSupported("pragma defer_foreign_keys="+a.Arg2+" while foreign keys are violated",
 			"SQLite would commit the violations; mend them first, or roll back")
 	case name == "defer_foreign_keys":

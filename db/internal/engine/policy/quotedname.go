@@ -145,7 +145,8 @@ func (in insertSelect) withBackquotes(statement string) string {
 				i += len(in.columns) - len(results)
 			}
 			name, _ := t.Name()
-			if strings.HasPrefix(t.Text, `"`) && 0 <= i && i < len(in.columns) && in.columns[i] == sqltext.FoldName(name) {
+			if strings.HasPrefix(t.Text, `"`) && 0 <= i && i < len(in.columns) &&
+				in.columns[i] == sqltext.FoldName(name) {
 				strict.WriteString(statement[copied:t.Pos] + "`" + strings.ReplaceAll(name, "`", "``") + "`")
 				copied = t.Pos + len(t.Text)
 			}

@@ -33,8 +33,8 @@ type Outcome struct {
 	Need uint64
 }
 
-// LacksSpace reports whether an error of a rehearsal shows that its entry would not fit on the disk either. The limit for
-// temporary files does not apply to an entry.
+// LacksSpace reports whether an error of a rehearsal shows that its entry would not fit on the disk either. The limit
+// for temporary files does not apply to an entry.
 func LacksSpace(err error) bool { return files.Full(err) && !errors.Is(err, files.ErrTempSpace) }
 
 // Rehearsal is the execution of one command. Its methods may be called concurrently.

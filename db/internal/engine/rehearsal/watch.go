@@ -43,8 +43,8 @@ func (r *Rehearsal) watch(stop <-chan struct{}) {
 	}
 }
 
-// measure gives watch its next footprint, and cancels a write that is far too large for its database. Only the goroutine
-// of the writer may call it.
+// measure gives watch its next footprint, and cancels a write that is far too large for its database. Only the
+// goroutine of the writer may call it.
 func (r *Rehearsal) measure(w *writer.Writer) {
 	if err := w.CheckExcess(); err != nil {
 		r.cancel(err)
@@ -54,8 +54,8 @@ func (r *Rehearsal) measure(w *writer.Writer) {
 	}
 }
 
-// releaseLog frees the space of frames that were rolled back. SQLite would keep it until no read uses the log. The caller
-// holds the writer's lock, and nothing was committed since the rehearsal began.
+// releaseLog frees the space of frames that were rolled back. SQLite would keep it until no read uses the log. The
+// caller holds the writer's lock, and nothing was committed since the rehearsal began.
 func (r *Rehearsal) releaseLog() error {
 	space := r.runner.config.Room
 	if size, err := space.LogSize(); err != nil || size <= r.logSize {

@@ -68,12 +68,14 @@ func foreignKeyError(details string) error {
 //
 // PRAGMA foreign_key_check would fail without a unique index, which some tools create only after their transaction.
 const orphanQueries = `SELECT s.name, format('SELECT count(*) FROM main."%w" AS c %s %s', s.name,
-		iif(count(p.name) < count(*), 'WHERE', format('LEFT JOIN main."%w" AS p ON (%s) = (%s) WHERE p."%w" IS NULL AND',
+		iif(count(p.name) < count(*), 'WHERE', format(
+			'LEFT JOIN main."%w" AS p ON (%s) = (%s) WHERE p."%w" IS NULL AND',
 			?1, group_concat(format('p."%w"', p.name)), group_concat(format('+c."%w"', k."from")), min(p.name))),
 		group_concat(format('c."%w" NOT NULL', k."from"), ' AND '))
 	FROM main.sqlite_schema AS s CROSS JOIN builtin.pragma_foreign_key_list(s.name, 'main') AS k
 	LEFT JOIN builtin.pragma_table_xinfo(coalesce(
-			(SELECT name FROM main.sqlite_schema WHERE type = 'table' AND rootpage AND lower(name) = ?1), ''), 'main') AS p
+			(SELECT name FROM main.sqlite_schema WHERE type = 'table' AND rootpage AND lower(name) = ?1), ''
+		), 'main') AS p
 		ON iif(k."to" IS NULL, p.pk = k.seq + 1, lower(p.name) = lower(k."to"))
 	WHERE s.type = 'table' AND instr(lower(s.sql), 'references') AND lower(k."table") = ?1
 	GROUP BY s.name, k.id ORDER BY s.name, k.id`
