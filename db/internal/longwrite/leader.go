@@ -160,7 +160,8 @@ func (w *Write) awaitOwn(ctx context.Context, answers <-chan answer) *fault.Erro
 			return nil
 		case a := <-answers:
 			w.tally.reports[a.from] = a.report
-			if failed := w.tally.refusal(); failed != nil {
+			// This node may meet any other failure too, and then has the better error.
+			if failed := w.tally.refusal(); failed != nil && a.report.Filled {
 				return failed
 			}
 		case <-ctx.Done():
