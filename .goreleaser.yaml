@@ -18,7 +18,7 @@ archives:
   - name_template: "rsqld_{{ .Version }}_{{ .Os }}_{{ .Arch }}"
     format_overrides:
       - {goos: windows, formats: [zip]}
-    files: [LICENSE, README.md, CHANGELOG.md, CONTRIBUTING.md, SECURITY.md, docs/*.md, docs/images/*,
+    files: [LICENSE, README.md, CHANGELOG.md, CONTRIBUTING.md, SECURITY.md, docs/*.md, docs/contributing/*.md, docs/images/*,
       docs/examples/client/main.go, docs/examples/embedded/main.go, docs/examples/notes/notes.go, docs/examples/pocketbase/*,
       docs/examples/kine/*,
       deploy/*.yaml, deploy/monitoring/*, deploy/proxy/*, transport/wire/*.proto, db/engine/DESIGN.md, raft/wal/DESIGN.md, snapshot/DESIGN.md]
@@ -44,6 +44,7 @@ nfpms:
       - {src: LICENSE, dst: /usr/share/doc/rsqld/copyright, file_info: {mode: 0644}}
       - {src: "./*.md", dst: /usr/share/doc/rsqld/, file_info: {mode: 0644}}
       - {src: "docs/*.md", dst: /usr/share/doc/rsqld/docs/, file_info: {mode: 0644}}
+      - {src: "docs/contributing/*.md", dst: /usr/share/doc/rsqld/docs/contributing/, file_info: {mode: 0644}}
       - {src: "docs/images/*", dst: /usr/share/doc/rsqld/docs/images/, file_info: {mode: 0644}}
       - {src: "LICENSE", dst: /usr/share/doc/rsqld/LICENSE, file_info: {mode: 0644}}
       - {src: "docs/examples/client/main.go", dst: /usr/share/doc/rsqld/docs/examples/client/main.go, file_info: {mode: 0644}}

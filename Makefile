@@ -317,7 +317,7 @@ CERTIFICATES ?= /etc/ssl/certs/ca-certificates.crt
 release: ## Build programs, packages, the container image and an SBOM in bin/release (needs goreleaser, cyclonedx-gomod and buildah)
 	@test -d .git || { echo "make release needs a complete clone, because cyclonedx-gomod cannot read a git worktree"; exit 1; }
 	@for program in goreleaser cyclonedx-gomod buildah; do \
-		command -v $$program >/dev/null || { echo "make release needs $$program, see docs/testing.md"; exit 1; }; done
+		command -v $$program >/dev/null || { echo "make release needs $$program, see docs/contributing/testing.md"; exit 1; }; done
 	@PROGRAM="$(PROGRAM)" VERSION=$(VERSION) goreleaser release --snapshot --clean
 	@mkdir -p $(RELEASE)/image/empty; cp $(CERTIFICATES) $(RELEASE)/image/ca-certificates.crt
 	@if buildah manifest exists rsqld:$(VERSION); then buildah manifest rm rsqld:$(VERSION); fi
@@ -332,7 +332,8 @@ release: ## Build programs, packages, the container image and an SBOM in bin/rel
 
 PACKAGE := bin/package
 # MANUAL is the manual with all files to which it links.
-MANUAL := LICENSE *.md docs/*.md docs/images/* docs/examples/client/main.go docs/examples/embedded/main.go docs/examples/notes/notes.go \
+MANUAL := LICENSE *.md docs/*.md docs/contributing/*.md docs/images/* \
+	docs/examples/client/main.go docs/examples/embedded/main.go docs/examples/notes/notes.go \
 	docs/examples/kine/* docs/examples/pocketbase/* \
 	deploy/*.yaml deploy/monitoring/* deploy/proxy/* transport/wire/*.proto db/engine/DESIGN.md raft/wal/DESIGN.md snapshot/DESIGN.md
 package: SYSTEM = $(shell $(GO) env GOOS)
@@ -346,5 +347,5 @@ package: ## Build an archive for this platform in bin/package, and on Linux a De
 		--target $(PACKAGE)/rsqld_$(VERSION)_$(ARCH).deb >/dev/null
 	@rm -r $(PACKAGE)/files; ls $(PACKAGE)/*
 
-packages: build ## Install and start what `make release` has built (needs Linux, root, and the programs that docs/testing.md names)
+packages: build ## Install and start what `make release` has built (needs Linux, root, and the programs that docs/contributing/testing.md names)
 	@cd deploy/check && $(GO) vet . && $(GO) test -count=1 -timeout 600s -v . | $(call show,^ *(--- |FAIL|ok|panic|[a-z_]*_test.go))

@@ -165,7 +165,8 @@ func TestFloors(t *testing.T) {
 		room := strings.TrimPrefix(fields[0], module)
 		floor, known := floors[room]
 		if !known {
-			t.Errorf("package %q has no layer: add it to floors in this test, see docs/internals.md", room)
+			t.Errorf("package %q has no layer: add it to floors in this test, see docs/contributing/internals.md",
+				room)
 			continue
 		}
 		for _, imported := range fields[1:] {

@@ -20,6 +20,7 @@ contents:
   - {src: LICENSE, dst: /usr/share/doc/rsqld/copyright, file_info: {mode: 0644}}
   - {src: "./*.md", dst: /usr/share/doc/rsqld/, file_info: {mode: 0644}}
   - {src: "docs/*.md", dst: /usr/share/doc/rsqld/docs/, file_info: {mode: 0644}}
+  - {src: "docs/contributing/*.md", dst: /usr/share/doc/rsqld/docs/contributing/, file_info: {mode: 0644}}
   - {src: "docs/images/*", dst: /usr/share/doc/rsqld/docs/images/, file_info: {mode: 0644}}
   - {src: "LICENSE", dst: /usr/share/doc/rsqld/LICENSE, file_info: {mode: 0644}}
   - {src: "docs/examples/client/main.go", dst: /usr/share/doc/rsqld/docs/examples/client/main.go, file_info: {mode: 0644}}

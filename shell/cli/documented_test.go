@@ -46,7 +46,10 @@ func TestDocumentedCommands(t *testing.T) {
 // textFiles returns the paths of the documentation, and of the source files that contain messages.
 func textFiles(t *testing.T) (paths []string) {
 	t.Helper()
-	for _, pattern := range []string{"*.md", "docs/*.md", "docs/examples/*/*.md", "deploy/*.yaml", "deploy/monitoring/*.yml"} {
+	for _, pattern := range []string{
+		"*.md", "docs/*.md", "docs/contributing/*.md", "docs/examples/*/*.md",
+		"deploy/*.yaml", "deploy/monitoring/*.yml",
+	} {
 		found, err := filepath.Glob(filepath.Join("..", "..", pattern))
 		if err != nil || found == nil {
 			t.Fatalf("%s: %v, %v", pattern, found, err)

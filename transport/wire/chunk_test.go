@@ -13,7 +13,7 @@ func readChunk(encoded []byte) (Chunk, error) {
 	return ReadChunk(bufio.NewReader(bytes.NewReader(encoded)), new([MaxChunk]byte))
 }
 
-// Chunks have the encoding that docs/protocol.md describes.
+// Chunks have the encoding that docs/contributing/protocol.md describes.
 func TestChunk(t *testing.T) {
 	for encoded, chunk := range map[string]Chunk{
 		"\x01\x07\x00\x00\x00\x00":    {Kind: ChunkOpen, Channel: 7},
