@@ -42,7 +42,8 @@
 //
 // # Transactions
 //
-// A read-write transaction runs on the leader. Only one runs at a time, and other writes wait for it. The engine executes and
+// A read-write transaction runs on the leader. Each database has a write lock, for which other writes wait. An
+// exclusive transaction holds it until its end, and a concurrent one during each statement. The engine executes and
 // records its statements, and undoes them at the commit. The record then becomes one entry, which every node executes. The entry is
 // valid only in the term in which the transaction began, and only if each statement has the result that the client got. If another
 // node becomes the leader, the transaction ends without effect. A read-only transaction reads a snapshot of the client's node.
@@ -70,8 +71,8 @@
 //	                                           the log                           database. The log remains.
 //	quarantine  the database of one node       the node, when its result chain   The node serves no requests until it has healed.
 //	                                           differs from that of the majority
-//	verify      the content of all nodes       an administrator (.verify)        Each node hashes its content as of one entry. Nothing
-//	                                                                             changes.
+//	verify      the content of all nodes       an administrator (.verify)        Each node hashes its content as of one entry. A copy
+//	                                                                             that differs from the majority is healed.
 //	restore     the data of the cluster        an administrator (.restore)       A backup replaces the tables of the users on all nodes.
 //	recover     a cluster that has lost its    an administrator (rsqld recover,  One stopped node becomes the only member, in a new
 //	            majority permanently           package offline)                  epoch. Members of the old epoch are refused.
@@ -79,7 +80,5 @@
 // # Parts
 //
 // This package opens and closes a node, and connects its parts: an engine that executes SQL deterministically, a
-// replica of the log, and a transport. docs/internals.md lists their packages.
-//
-// The package is for users of rsqld.
+// replica of the log, and a transport. docs/contributing/internals.md lists their packages.
 package db

@@ -13,6 +13,4 @@
 //
 // A killed node loses nothing that it wrote to a file, synced or not. The tests in internal/process cover kill -9, and
 // the tests of the log with simulated files cover power failures.
-//
-// The package is for users of rsqld.
 package testcluster

@@ -70,10 +70,11 @@
 // # Transactions
 //
 // BeginTx of database/sql, [Conn.BeginTransaction], and the texts BEGIN and SAVEPOINT begin a transaction. The text
-// "BEGIN; …; COMMIT" is an atomic request. The first statement of a read-write transaction takes the write lock of the
-// cluster, for which others wait. A read-only transaction reads a snapshot of its node. All transactions
-// are strictly serializable, whatever isolation level was requested. [RunTx] repeats a transaction if its error permits
-// that. A Conn that returns to its pool with an open transaction rolls it back.
+// "BEGIN; …; COMMIT" is an atomic request. The first statement of a read-write transaction takes the write lock of its
+// database, for which others wait. A read-only transaction reads a snapshot of its node. All transactions are
+// serializable, and those that write are strictly serializable. [RunTx] retries a transaction if its error permits
+// that. A Conn that returns to its pool rolls back a transaction that has executed a statement. The transaction of
+// db.Exec("BEGIN") stays open on its connection, as in other SQLite drivers.
 //
 // BEGIN CONCURRENT and [TxLockConcurrent] begin a transaction that holds the lock only during its statements, and that can
 // fail with [ErrConflict]. From the first write of any transaction on, its results are provisional until Commit or Rollback
@@ -90,6 +91,4 @@
 // Several statements in one Exec are atomic. A Conn has at most one transaction. There are no passwords: a token or a
 // certificate identifies the client. The driver caches nothing, and parses SQL only to find the ends of
 // statements, their parameters, and the statements that begin or end a transaction.
-//
-// The package is for users of rsqld.
 package driver

@@ -195,7 +195,7 @@ func (e *Engine) openWriter(g files.Generation, isNew bool) (*writer.Writer, err
 			}
 			return model.OfEnvironment(g.Upload().WritePart(e.config.Files, offset, content))
 		},
-		Slow: &e.slow,
+		Slow: &e.slow, CheckCommit: e.room.CheckCommit,
 		Wrote: func(bytes, size int64) {
 			e.disk.Promise(file, size)
 			e.written.Add(bytes)

@@ -45,7 +45,6 @@ func (e *Engine) noteLongWrite(w *writer.Writer, first *model.Entry) {
 		e.rehearsed.Adopted.Add(1)
 	case first.Command.GetRehearsed() != nil:
 		e.rehearsed.Missed.Add(1)
-		e.guard.starved = e.guard.starved || e.rehearsals.LackedSpace()
 		e.activity.isLate.Store(true)
 	}
 }

@@ -46,6 +46,22 @@ func TestReadsEndBeforeTheDiskIsFull(t *testing.T) {
 	}
 }
 
+// An entry that fits only into the write-ahead log waits for space.
+func TestEntryAwaitsRoomForItsCheckpoint(t *testing.T) {
+	t.Parallel()
+	e, l, disk := openEngine(t, Config{}), newLog(t), int64(6<<20)
+	e.disk.FreeSpace = func(string) (int64, error) { return disk - e.Size(), nil }
+	l.must(e, "create table t(a)")
+	entry := l.script("insert into t values(zeroblob(1e6)), (zeroblob(1e6)), (zeroblob(1e6)), (zeroblob(1e6))")
+	if results, err := e.set.Apply([]raft.Entry{entry}); len(results) != 0 || !Full(err) {
+		t.Fatalf("Apply returns %d results and %v", len(results), err)
+	}
+	disk = 9 << 20
+	if l.apply(e); rowsOf(t, e, "select count(*) from t") != "4" {
+		t.Error("the entry was not applied afterwards")
+	}
+}
+
 // Written counts a commit fully after the write-ahead log was truncated.
 func TestWrittenAfterTruncation(t *testing.T) {
 	t.Parallel()

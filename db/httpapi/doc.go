@@ -14,6 +14,4 @@
 // does not come from the session, such as the metrics, refuse bound users.
 //
 // The package does not parse SQL, and does not import package db. Packages hrana and rqlite implement the protocols.
-//
-// The package is for users of rsqld.
 package httpapi

@@ -3,6 +3,4 @@
 // A database is a cluster of one node in the process of the test. It executes SQL exactly as a larger cluster does, also
 // transactions and errors. It needs no network, no other program and no configuration. A test that stops or disconnects
 // nodes needs several of them: open them with package db.
-//
-// The package is for users of rsqld.
 package rsqldtest

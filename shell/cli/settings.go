@@ -34,7 +34,7 @@ var clusterSettings = withOverrides([]clusterSetting{
 	{engine.SettingRecursiveTriggers, "off", "on, off", "whether a trigger can activate itself"},
 	{"sql.like_blobs", "off", "on, off", "whether LIKE and GLOB read a blob as text"},
 	{"sql.quoted_strings", "on", "on, off", "whether an unknown name in double quotes is a text instead of an error"},
-	{"sql.long_jobs", "on", "on, off", "whether users who are bound to a database may run long jobs"},
+	{"sql.long_jobs", "on", "on, off", "whether bound users may run migrations and checks without a time limit"},
 	{engine.SettingTransactions, "exclusive", "exclusive, concurrent", "the kind of transaction that a plain BEGIN begins"},
 	{engine.SettingTransactionTime, "node", "node, 100ms or more",
 		"how long a write may hold the write lock if other writers wait; node uses --transaction-time"},
@@ -87,4 +87,4 @@ func printSettings(w io.Writer) {
 }
 
 // onlyIfSet ends the description of a limit whose default does not bind long writes.
-const onlyIfSet = "; from execution version 5 on, it applies only if you set it"
+const onlyIfSet = "; it applies only if you set it"

@@ -3,7 +3,7 @@
 // One table says for each verb which role it needs, whether a user who is bound to a database may use it, whether it runs on the
 // leader, and whether it is audited. A verb parses its arguments, calls the part that does the work, and formats the result.
 // Backups, dumps, restores and the change feed concern the session's database, and send their results in parts.
-// docs/protocol.md describes the verbs of clients. Members send these to each other:
+// docs/contributing/protocol.md describes the verbs of clients. Members send these to each other:
 //
 //   - admit: relays a join request to the leader
 //   - announce, address-hints, http: publish a new address; exchange known addresses; ask for the HTTP address

@@ -122,6 +122,8 @@ func (w *Write) Await(ctx context.Context) (rehearsal.Outcome, *fault.Error) {
 		return own, failed
 	}
 	w.judgeSpace(own.Need)
+	// The connection of a voter that has just died lasts for some seconds.
+	w.tally.connected = func(id raft.ID) bool { return w.hasBegun(id) && config.Connected(id) }
 	return own, w.tally.refusal()
 }
 
@@ -180,10 +182,7 @@ func (w *Write) awaitVoters(ctx context.Context, answers <-chan answer, took tim
 	}
 	overdue, recheck := time.After(patience), time.Tick(model.LongTime)
 	hadTimeToBegin := false
-	isAwaited := func(id raft.ID) bool {
-		_, hasBegun := w.rehearsing.Load(id)
-		return hasBegun || !hadTimeToBegin
-	}
+	isAwaited := func(id raft.ID) bool { return w.hasBegun(id) || !hadTimeToBegin }
 	for w.tally.refusal() == nil && slices.ContainsFunc(w.tally.silent(), isAwaited) {
 		select {
 		case a := <-answers:
@@ -199,13 +198,20 @@ func (w *Write) awaitVoters(ctx context.Context, answers <-chan answer, took tim
 	return nil
 }
 
+// hasBegun reports whether a member rehearses, or has reported.
+func (w *Write) hasBegun(id raft.ID) bool {
+	_, rehearses := w.rehearsing.Load(id)
+	_, hasReported := w.tally.reports[id]
+	return rehearses || hasReported
+}
+
 // judgeSpace adds a report for each voter without a result whose disk is too small for the write.
 func (w *Write) judgeSpace(need uint64) {
 	for id, s := range w.spaces {
 		if r := w.tally.reports[id]; r.Hash == "" && !r.Filled && s.Free > 0 && !disk.Fits(s, need, w.usesReserve) {
 			w.tally.reports[id] = Report{Filled: true, Failure: fmt.Sprintf(
 				"the write needs %s, but %s are free, of which %s are reserved (limit disk.reserve)",
-				disk.SizeText(need), disk.SizeText(s.Free), disk.SizeText(s.Reserve))}
+				disk.SizeText(max(need, 1<<20)), disk.SizeText(s.Free), disk.SizeText(s.Reserve))}
 		}
 	}
 }

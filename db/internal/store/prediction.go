@@ -8,6 +8,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/metric"
+	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -85,9 +86,13 @@ func scanKey(database engine.DatabaseID, text string) textKey {
 	return textKey{database, key[:min(len(key), heavyTextBytes)]}
 }
 
-// noteHeavy remembers a statement of a script that was too much for an ordinary entry.
-func (p *predictor) noteHeavy(database engine.DatabaseID, s *Script, statement int) {
-	p.heavy.set(textKey{database, s.Command.GetScript().Statements[statement].Sql}, true)
+// noteHeavy remembers statements that were too much for an ordinary entry. Of many it takes only the first, which
+// suffice to recognize their script.
+func (p *predictor) noteHeavy(database engine.DatabaseID, statements ...*sqlpb.Statement) {
+	const most = 16
+	for _, statement := range statements[:min(len(statements), most)] {
+		p.heavy.set(textKey{database, statement.Sql}, true)
+	}
 }
 
 // noteTrial remembers whether an ordinary entry would have been enough for a script.
@@ -100,4 +105,21 @@ func (p *predictor) noteTrial(database engine.DatabaseID, s *Script, isLight boo
 			p.lightScans.set(scanKey(database, statement.Sql), isLight)
 		}
 	}
+}
+
+// bufferFactor is how many times the usual space an ordinary entry can take in temporary files. Its budget counts the
+// rows that SQLite sorts or buffers only in samples.
+const bufferFactor = 16
+
+// mayBufferRows reports whether a script contains a query or a scan.
+func mayBufferRows(s *Script) bool {
+	return s.Scans || slices.ContainsFunc(s.Command.GetScript().Statements, func(statement *sqlpb.Statement) bool {
+		scanner := sqltext.NewScanner(statement.Sql)
+		for t := scanner.Next(); t.Kind != sqltext.End; t = scanner.Next() {
+			if t.Is("select") {
+				return true
+			}
+		}
+		return false
+	})
 }

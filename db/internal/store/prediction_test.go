@@ -41,7 +41,7 @@ func TestPredictorLearns(t *testing.T) {
 		}
 	}
 	expect("at first", 1, false)
-	p.noteHeavy(1, s, 0)
+	p.noteHeavy(1, s.Command.GetScript().Statements...)
 	expect("after a heavy entry", 1, true)
 	expect("in another database", 2, false)
 	size = largeDatabase
@@ -50,4 +50,14 @@ func TestPredictorLearns(t *testing.T) {
 	expect("after a light trial", 1, false)
 	s.ChangesSchema = true
 	expect("a change of a large database's schema", 1, true)
+}
+
+func TestMayBufferRows(t *testing.T) {
+	for text, want := range map[string]bool{
+		"create table u as SELECT * from t order by a": true, "insert into t values('select')": false,
+	} {
+		if got := mayBufferRows(scriptOf(text)); got != want {
+			t.Errorf("%s: got %t", text, got)
+		}
+	}
 }

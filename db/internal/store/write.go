@@ -101,7 +101,11 @@ func (w *write) propose(ctx context.Context, need uint64) (*engine.Result, *faul
 
 func (w *write) proposeOrdinary(ctx context.Context) {
 	st := w.store
-	result, failed := w.propose(ctx, st.disk.OrdinaryNeed())
+	need := st.disk.OrdinaryNeed()
+	if mayBufferRows(&w.Script) {
+		need *= bufferFactor
+	}
+	result, failed := w.propose(ctx, need)
 	if failed != nil && failed.NoSpace { // for the largest ordinary script: the trial shows how much this one needs
 		w.known.isSuspect = true
 		return
@@ -110,14 +114,17 @@ func (w *write) proposeOrdinary(ctx context.Context) {
 		w.Failed = failed
 		return
 	}
-	w.known.isSuspect = errors.Is(result.Err, engine.ErrHeavy)
-	if !w.known.isSuspect {
-		w.Result = result
+	statements := w.Command.GetScript().Statements
+	if errors.Is(result.Err, engine.ErrHeavy) {
+		w.known.isSuspect, w.IsHeavy = true, true
+		st.predictor.noteHeavy(st.engine.ID(), statements[result.Statement])
+		return
 	}
+	w.Result = result
 	// The budget does not count all work, such as that of a full-text index.
-	if w.known.isSuspect || !result.Repeated && st.engine.WasSlow(result.Index) {
+	if !result.Repeated && st.engine.WasSlow(result.Index) {
 		w.IsHeavy = true
-		st.predictor.noteHeavy(st.engine.ID(), &w.Script, result.Statement)
+		st.predictor.noteHeavy(st.engine.ID(), statements...)
 	}
 }
 

@@ -14,8 +14,8 @@ import (
 	"github.com/rsqld/rsqld/transport/identity"
 )
 
-// The cluster's authority is replaced in two steps. Each step is an entry of the log. docs/protocol.md describes the
-// protocol and its reasons.
+// The cluster's authority is replaced in two steps. Each step is an entry of the log.
+// docs/contributing/protocol.md describes the protocol and its reasons.
 //
 // Begin: the leader creates the successor's key, stores it, and sends it to the other voters. After a majority of the
 // voters has stored the key, the leader proposes the successor's certificate. When a node applies that entry, it trusts

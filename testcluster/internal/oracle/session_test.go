@@ -158,6 +158,9 @@ func (r *sessionRun) explain(before history, first int) (err error) {
 			}
 			m.runText(t[:drop], separate)
 		}
+		if got.refusesHalfRebuild() && (len(t) == 1 || !strings.HasPrefix(t[len(t)-1].plain, "drop")) {
+			return fmt.Errorf("text %d %w: it does not end in the middle of a rebuild", i+1, errUnexplained)
+		}
 		if got.isRefusal() {
 			break
 		}

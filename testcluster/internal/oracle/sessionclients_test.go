@@ -22,8 +22,12 @@ type reply struct {
 
 // isRefusal reports whether the door has refused the text, or the whole request that begins with it.
 func (r reply) isRefusal() bool {
-	return strings.Contains(r.Error, "nothing was executed") || r.refusesDrop()
+	return strings.Contains(r.Error, "nothing was executed") || r.refusesDrop() || r.refusesHalfRebuild()
 }
+
+// refusesHalfRebuild reports whether an atomic text was rolled back because it drops a table and leaves the rest of
+// the rebuild to the next one.
+func (r reply) refusesHalfRebuild() bool { return strings.Contains(r.Error, "have lost their parents") }
 
 // refusesDrop reports whether libSQL has refused only the first DROP TABLE of the text that needs a lost pragma.
 func (r reply) refusesDrop() bool { return strings.Contains(r.Error, "the statement was not executed") }

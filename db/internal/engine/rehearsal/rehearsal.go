@@ -85,7 +85,6 @@ func (r *Rehearsal) Discard() {
 // run executes the command, and keeps the writer until the applier takes it or the rehearsal is discarded.
 func (r *Rehearsal) run(w *writer.Writer, loan *txn.Loan) {
 	r.outcome = r.execute(w)
-	r.runner.lackedSpace.Store(LacksSpace(r.outcome.Err))
 	close(r.finished)
 	if r.outcome.HasChanges {
 		select {

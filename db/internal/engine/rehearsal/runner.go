@@ -56,8 +56,7 @@ type Config struct {
 type Runner struct {
 	config Config
 	// current has borrowed the writer, or is nil. It changes only under the writer's lock.
-	current     atomic.Pointer[Rehearsal]
-	lackedSpace atomic.Bool
+	current atomic.Pointer[Rehearsal]
 }
 
 // NewRunner returns a Runner without a rehearsal.
@@ -65,9 +64,6 @@ func NewRunner(config Config) *Runner { return &Runner{config: config} }
 
 // Current returns the rehearsal that runs or waits for its entry, or nil.
 func (rn *Runner) Current() *Rehearsal { return rn.current.Load() }
-
-// LackedSpace reports whether the last rehearsal did not fit on the disk.
-func (rn *Runner) LackedSpace() bool { return rn.lackedSpace.Load() }
 
 // Counts returns those of the node.
 func (rn *Runner) Counts() *Counts { return rn.config.Counts }
@@ -87,7 +83,6 @@ type Options struct {
 func (rn *Runner) Start(c *commandpb.Command, o Options) (*Rehearsal, error) {
 	h := rn.config.Writers.Lock(txn.Repeat)
 	logSize, err := rn.prepare(h, c, o)
-	rn.lackedSpace.Store(LacksSpace(err))
 	if err != nil {
 		h.Unlock()
 		return nil, err

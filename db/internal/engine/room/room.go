@@ -16,7 +16,7 @@ import (
 // Interval is the time between two checks of the disk, in which a write adds a few MiB.
 const Interval = 20 * time.Millisecond
 
-// spareShare is the part of its changes that a running write must leave free even if it adds no pages. So one that is
+// spareShare is the part of its space that a running write must leave free even if it adds no pages. So one that is
 // too large fails while the other databases still have room.
 const spareShare = 8
 
@@ -71,8 +71,7 @@ func (r *Room) Check(f sqlite.Footprint, usesReserve bool) error {
 		limit := model.TooLarge("--temp-max-bytes", r.MaxTempBytes, "bytes in temporary files")
 		return fmt.Errorf("%w: %w", files.ErrTempSpace, limit)
 	}
-	// Sorted rows become pages, and their temporary files are gone before the checkpoint.
-	return r.fit(max(0, f.Log-logSize)+max(f.Growth, temp, f.Changed/spareShare), usesReserve)
+	return r.fit(max(0, f.Log-logSize)+max(f.Growth, (f.Changed+temp)/spareShare), usesReserve)
 }
 
 // Keep is Check for a transaction that only awaits its entry. No other write gets its space, until the writer is opened
@@ -83,6 +82,24 @@ func (r *Room) Keep(f sqlite.Footprint, usesReserve bool) error {
 	}
 	r.Disk.Promise(r.File(), f.Size)
 	return r.fit(0, usesReserve) // another database may have taken the space meanwhile
+}
+
+// leastChecked is the growth in bytes from which a commit is worth a look at the disk.
+const leastChecked = 1 << 20
+
+// CheckCommit returns an error if the disk has no space for the checkpoint of a batch of entries. The node then retries
+// them as after any other full disk. If it committed them, it could never empty its log, nor free any space.
+func (r *Room) CheckCommit(conn *sqlite.Conn) error {
+	if _, growth := conn.Extent(); growth < leastChecked {
+		return nil
+	}
+	logSize, err := r.LogSize()
+	if err != nil {
+		return err
+	}
+	f := conn.Footprint()
+	r.Disk.Promise(r.File(), f.Size) // as its rehearsal may have done
+	return r.fit(max(1, f.Log-logSize), true)
 }
 
 // fit returns an error unless so many bytes are free.

@@ -58,6 +58,11 @@ func (w *Writer) ApplyBatch(entries []model.Entry, expired func() bool) (*Batch,
 			break
 		}
 	}
+	if w.config.CheckCommit != nil {
+		if err := w.config.CheckCommit(w.Conn); err != nil {
+			return b, model.OfEnvironment(err)
+		}
+	}
 	return b, w.commit(entries[:len(b.Results)]...)
 }
 

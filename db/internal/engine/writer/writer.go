@@ -32,6 +32,8 @@ type Config struct {
 	Changes *changes.Log
 	// WriteUpload writes the file of an upload.
 	WriteUpload system.UploadWriter
+	// CheckCommit returns an error if the disk is too small for a batch of entries.
+	CheckCommit func(*sqlite.Conn) error
 	// Slow receives the index of each entry that has computed for longer than model.LongTime.
 	Slow *atomic.Uint64
 	// Wrote receives the size in bytes of each commit, and that of the database after it.
