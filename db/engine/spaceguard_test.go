@@ -56,6 +56,9 @@ func TestEntryAwaitsRoomForItsCheckpoint(t *testing.T) {
 	if results, err := e.set.Apply([]raft.Entry{entry}); len(results) != 0 || !Full(err) {
 		t.Fatalf("Apply returns %d results and %v", len(results), err)
 	}
+	if owed := e.set.Owed(); owed > 1<<20 {
+		t.Errorf("%d bytes are still promised", owed)
+	}
 	disk = 9 << 20
 	if l.apply(e); rowsOf(t, e, "select count(*) from t") != "4" {
 		t.Error("the entry was not applied afterwards")

@@ -99,7 +99,11 @@ func (r *Room) CheckCommit(conn *sqlite.Conn) error {
 	}
 	f := conn.Footprint()
 	r.Disk.Promise(r.File(), f.Size) // as its rehearsal may have done
-	return r.fit(max(1, f.Log-logSize), true)
+	err = r.fit(max(1, f.Log-logSize), true)
+	if err != nil {
+		r.Disk.Promise(r.File(), f.Size-f.Growth)
+	}
+	return err
 }
 
 // fit returns an error unless so many bytes are free.
