@@ -53,6 +53,15 @@ var version4Requests = []request{
 	{"DELETE /v1/users/ann/tokens"}, {"DELETE /v1/users/ann"},
 }
 
+// version5Requests are valid for releases with execution version 5. ID stands for the token of the bound user.
+var version5Requests = []request{
+	{"GET /v1/status"}, {"GET /v1/sessions"}, {"GET /v1/plans"},
+	{"GET /v1/users/clerk/tokens"}, {"DELETE /v1/users/clerk/tokens/ID"},
+}
+
+// tokenID finds an id in a list of tokens.
+var tokenID = regexp.MustCompile(`[0-9a-f]{12}`)
+
 // boundUser selects the database shop by the token of a user who is bound to it.
 const boundUser = "(bound user)"
 
@@ -65,6 +74,9 @@ func TestRoutes(t *testing.T) {
 		}
 		if old.Execution >= 4 {
 			valid = slices.Concat(valid, version4Requests)
+		}
+		if old.Execution >= 5 {
+			valid = slices.Concat(valid, version5Requests)
 		}
 		checkAllRoutes(t, old, valid)
 		want, got := answers(t, old, old.rsqld, valid), answers(t, old, current.rsqld, valid)
@@ -132,6 +144,9 @@ func answers(t *testing.T, old programs, rsqld string, valid []request) (all []m
 		clerk = n.run(t, "user", "add", "clerk", "--database", shop)
 	}
 	for _, r := range valid {
+		if path, needsID := strings.CutSuffix(r[0], "ID"); needsID {
+			r[0] = path + tokenID.FindString(n.run(t, "user", "tokens", "clerk"))
+		}
 		sent, token := r.to(t, n.address), operator
 		if r[2] == boundUser {
 			token = clerk
