@@ -21,7 +21,8 @@ func TestBrokenLogEndsTheProcess(t *testing.T) {
 	broken := LeaderOf(t, nodes...)
 	others := Except(nodes, broken)
 	harness.Must(t, os.RemoveAll(filepath.Join(broken.Data, "wal")))
-	// The open files can still be written. The node stops when it needs a new segment.
+	// The open files can still be written. The node stops when it needs a new segment, unless its periodic search for
+	// deleted files comes first.
 	harness.Eventually(t, broken.Name+" to end", func(ctx context.Context) error {
 		if harness.IsClosed(broken.exited) {
 			return nil
@@ -35,7 +36,9 @@ func TestBrokenLogEndsTheProcess(t *testing.T) {
 	if code := broken.command.ProcessState.ExitCode(); code <= 0 {
 		t.Errorf("the exit code is %d", code)
 	}
-	if log := broken.Logs.String(); !strings.Contains(log, "writing the log") || strings.Contains(log, "goroutine ") {
+	log := broken.Logs.String()
+	hasReason := strings.Contains(log, "writing the log") || strings.Contains(log, ".wal was deleted or moved")
+	if !hasReason || strings.Contains(log, "goroutine ") {
 		t.Errorf("the log is\n%s", harness.Tail(log, 20))
 	}
 	LeaderOf(t, others...).Exec("insert into big values(1)")
