@@ -289,10 +289,11 @@ figures: build ## Measure start, failover, distances, imports, long readers, sna
 bench: ## Measure all workloads on three processes, and reads in one (RSQLD_FLOOR names a program to write beside)
 	@$(GO) test -tags figures -timeout 1800s -count=1 -v -run TestFigureBench $(FIGURES) | $(call show,^(figure|FAIL|ok|panic|.*_test.go))
 
-versus: build ## Compare with replicated PostgreSQL (PG: its bin directory) or with the build OTHER of rsqld, for ROUNDS (5) of TIME (2s) of all or some ROWS (a module of its own)
+versus: build ## Compare with replicated PostgreSQL (PG: its bin directory) or with the build OTHER of rsqld, for ROUNDS (5) of TIME (2s) of all or some ROWS and VARIANTS, with PROFILES of the leader in that directory (a module of its own)
 	@cd testcluster/versus && $(GO) test . >&2 && $(GO) build -o ../../bin/versus .
 	@bin/versus -rsqld $(BINARY) $(if $(PG),-pg "$(PG)") $(if $(OTHER),-other "$(OTHER)") \
-		$(if $(OTHER_CLIENT),-other-client "$(OTHER_CLIENT)") $(if $(ROUNDS),-rounds $(ROUNDS)) $(if $(TIME),-for $(TIME)) $(ROWS)
+		$(if $(OTHER_CLIENT),-other-client "$(OTHER_CLIENT)") $(if $(ROUNDS),-rounds $(ROUNDS)) $(if $(TIME),-for $(TIME)) \
+		$(if $(VARIANTS),-variants $(VARIANTS)) $(if $(PROFILES),-profiles "$(PROFILES)") $(ROWS)
 
 ##@ Release
 

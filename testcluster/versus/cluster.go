@@ -19,6 +19,7 @@ type cluster struct {
 	leader     string // its address
 	credential string // the file of the administrator
 	token      string // of the clients
+	adminToken string // for profiles
 	nodes      [3]int // their process ids
 }
 
@@ -60,24 +61,47 @@ func startCluster(h *host, name, program string) (*cluster, error) {
 	if err := h.await("the voters of "+name, c.check); err != nil {
 		return nil, err
 	}
-	rows, err := c.control("user", "add", "app", "role=write")
-	if err != nil {
-		return nil, fmt.Errorf("adding a user to %s: %w", name, err)
+	if c.token, err = c.addUser("app", "write"); err != nil {
+		return nil, err
 	}
-	c.token = fmt.Sprint(rows[0][0])
-	return c, nil
+	c.adminToken, err = c.addUser("profiler", "admin")
+	return c, err
+}
+
+func (c *cluster) addUser(name, role string) (token string, err error) {
+	rows, err := c.control("user", "add", name, "role="+role)
+	if err != nil {
+		return "", fmt.Errorf("adding a user to %s: %w", c.title, err)
+	}
+	return fmt.Sprint(rows[0][0]), nil
 }
 
 func (c *cluster) name() string      { return c.title }
 func (c *cluster) address() string   { return c.leader }
 func (c *cluster) serialKey() string { return "INTEGER PRIMARY KEY" }
 
+func (c *cluster) dsn(address, database, keys string) string {
+	return "rsqld://" + c.token + "@" + address + "/" + database + "?" + keys
+}
+
 func (c *cluster) open(address string, concurrent bool) (*sql.DB, error) {
-	dsn := "rsqld://" + c.token + "@" + address + "/"
+	keys := ""
 	if concurrent {
-		dsn += "?txlock=concurrent"
+		keys = "txlock=concurrent"
 	}
-	return sql.Open("rsqld", dsn)
+	return sql.Open("rsqld", c.dsn(address, "", keys))
+}
+
+func (c *cluster) createDatabase(name string, v variant) (*sql.DB, error) {
+	if _, err := c.control("database", "create", name); err != nil {
+		return nil, err
+	}
+	if v.setting != "" {
+		if _, err := c.control("set", "sql.transactions."+name+"="+v.setting); err != nil {
+			return nil, err
+		}
+	}
+	return sql.Open("rsqld", c.dsn(c.leader, name, "level=linearizable"))
 }
 
 func (c *cluster) check() error {

@@ -1,7 +1,7 @@
 // Command versus runs the workloads of applications on two systems in turn, and prints their rates as a Markdown table.
 //
 //	versus -rsqld bin/rsqld [-pg DIRECTORY | -other PROGRAM [-other-client PROGRAM]]
-//	       [-rounds 5] [-for 2s] [-v] [ROW…]
+//	       [-rounds 5] [-for 2s] [-variants NAME,…] [-profiles DIRECTORY] [-v] [ROW…]
 //
 // One system is a cluster of three rsqld processes. The other one is PostgreSQL with two standbys, of which one must
 // acknowledge a commit, or with -other a cluster of another build of rsqld. All clients use database/sql and TLS on
@@ -10,6 +10,12 @@
 //
 // An operation that rsqld ends with a conflict is repeated, and counts once. Any other error ends the comparison, and
 // so does a table that does not hold exactly what was acknowledged.
+//
+// The applications tpcc, gorm and queue are mixes of transactions that contend for rows. Each has a table of its own
+// with a line for each variant: PostgreSQL at READ COMMITTED and at SERIALIZABLE, rsqld with exclusive and with
+// concurrent transactions, and for tpcc a drop-in replacement whose database has the setting always-concurrent. Each
+// variant begins with a new database. Its failures are the transactions whose first attempt has failed since then, also
+// in the warm-up. After the last round, the tables must meet the conditions of the application.
 //
 // The command needs Linux. It connects only to servers that it has started, and removes them and their files at its end,
 // also after an error or Ctrl-C. It is a module of its own, so that users of rsqld do not download the driver of

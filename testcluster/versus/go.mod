@@ -4,7 +4,8 @@ go 1.26.0
 
 require (
 	github.com/jackc/pgx/v5 v5.13.0
-	github.com/rsqld/rsqld v0.0.0
+	github.com/rsqld/rsqld v0.999.0 // at least what the drop-in replacement of any release requires
+	github.com/rsqld/rsqld/db/standin/modernc v0.0.0
 	golang.org/x/sys v0.51.0
 )
 
@@ -19,3 +20,5 @@ require (
 )
 
 replace github.com/rsqld/rsqld => ../..
+
+replace github.com/rsqld/rsqld/db/standin/modernc => ../../db/standin/modernc

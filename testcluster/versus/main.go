@@ -9,6 +9,8 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -21,6 +23,8 @@ type options struct {
 	rounds      int
 	duration    time.Duration
 	verbose     bool
+	profiles    string
+	variants    []string // none: those of each application
 	rows        []row
 }
 
@@ -36,6 +40,12 @@ func main() {
 	flag.IntVar(&o.rounds, "rounds", 5, "measurements of each system for a row")
 	flag.DurationVar(&o.duration, "for", 2*time.Second, "duration of a measurement")
 	flag.BoolVar(&o.verbose, "v", false, "print each measurement with its latencies to the standard error")
+	flag.StringVar(&o.profiles, "profiles", "", "a directory for a CPU profile of the leader in each measurement")
+	flag.Func("variants", "some of "+strings.Join(variantNames(), ",")+" for the applications",
+		func(list string) (err error) {
+			o.variants, err = parseVariants(list)
+			return err
+		})
 	flag.Usage = func() {
 		fmt.Fprintf(os.Stderr, "usage: versus [flags] [ROW…]\n%s\n", rowSyntax)
 		flag.PrintDefaults()
@@ -52,6 +62,9 @@ func main() {
 	}
 	if o.rounds < 1 || o.duration <= 0 {
 		log.Fatalf("%d rounds of %v measure nothing: both must be positive", o.rounds, o.duration)
+	}
+	if o.other != "" && len(o.variants) > 0 && len(chooseVariants(o.variants, "", true)) > 0 {
+		log.Fatal("-variants names one of PostgreSQL, whose place -other takes")
 	}
 	var err error
 	if o.rows, err = chooseRows(flag.Args()); err != nil {
@@ -86,14 +99,31 @@ func run(o options) (err error) {
 	}
 }
 
-// compare prints each row of the table as soon as it is measured.
+// compare prints one table for the rows with a single operation, and one for each row with an application.
 func compare(h *host, o options, out io.Writer) error {
-	systems, err := startSystems(h, o)
+	single := slices.DeleteFunc(slices.Clone(o.rows), row.isApplication)
+	mixed := slices.DeleteFunc(slices.Clone(o.rows), func(r row) bool { return !r.isApplication() })
+	systems, err := startSystems(h, o, len(single) > 0)
 	if err != nil {
 		return err
 	}
-	t := table{names: [2]string{systems[0].name(), systems[1].name()}, costs: o.other != ""}
 	log.Printf("rows=%d rounds=%d for=%v files=%s", len(o.rows), o.rounds, o.duration, h.dir)
+	if len(single) > 0 {
+		if err := compareOperations(h, systems, o, single, out); err != nil {
+			return err
+		}
+	}
+	return compareApplications(systems, o, mixed, out)
+}
+
+// compareOperations prints each row of its table as soon as it is measured.
+func compareOperations(h *host, systems [2]system, o options, rows []row, out io.Writer) error {
+	for _, s := range systems {
+		if err := createTables(s); err != nil {
+			return fmt.Errorf("creating the tables of %s: %w", s.name(), err)
+		}
+	}
+	t := table{names: [2]string{systems[0].name(), systems[1].name()}, costs: o.other != ""}
 	if _, err := io.WriteString(out, t.header()); err != nil {
 		return err
 	}
@@ -107,9 +137,9 @@ func compare(h *host, o options, out io.Writer) error {
 		}
 		return measureWith(h, []string{self, o.otherClient}[side], systems[side].(*cluster), r, o.duration)
 	}
-	for _, r := range o.rows {
-		samples, err := alternate(o.rounds, func(side int) (sample, error) {
-			s, err := take(side, r)
+	for _, r := range rows {
+		samples, err := alternate(o.rounds, len(systems), func(side int) (sample, error) {
+			s, err := profiled(systems[side], o, r.workload, func() (sample, error) { return take(side, r) })
 			if err != nil {
 				return s, fmt.Errorf("%v on %s: %w", r, t.names[side], err)
 			}
@@ -121,7 +151,7 @@ func compare(h *host, o options, out io.Writer) error {
 		if err != nil {
 			return err
 		}
-		if _, err := io.WriteString(out, t.line(r, samples)); err != nil {
+		if _, err := io.WriteString(out, t.line(r, [2][]sample(samples))); err != nil {
 			return err
 		}
 	}
@@ -129,32 +159,30 @@ func compare(h *host, o options, out io.Writer) error {
 	return err
 }
 
-// startSystems starts both systems and fills their tables.
-func startSystems(h *host, o options) (systems [2]system, err error) {
-	if o.other != "" {
+// startSystems starts both systems, or only those that have one of the chosen variants.
+func startSystems(h *host, o options, both bool) (systems [2]system, err error) {
+	needs := func(postgres bool) bool { return both || len(chooseVariants(o.variants, "", postgres)) > 0 }
+	switch {
+	case o.other != "":
 		systems[1], err = startCluster(h, "other", o.other)
-	} else {
+	case needs(true):
 		systems[1], err = startPostgres(h, o.postgres)
 	}
-	if err != nil {
-		return systems, err
+	if err == nil && needs(false) {
+		systems[0], err = startCluster(h, "rsqld", o.rsqld)
 	}
-	if systems[0], err = startCluster(h, "rsqld", o.rsqld); err != nil {
-		return systems, err
-	}
-	for _, s := range systems {
-		if err := createTables(s); err != nil {
-			return systems, fmt.Errorf("creating the tables of %s: %w", s.name(), err)
-		}
-	}
-	return systems, nil
+	return systems, err
 }
 
-// alternate takes a sample of the sides 0 and 1 in each round. They take turns to be first, because a system leaves
-// work for the disk behind.
-func alternate(rounds int, take func(side int) (sample, error)) (samples [2][]sample, err error) {
+// alternate takes a sample of each side in each round. They take turns to be first, because a system leaves work for
+// the disk behind.
+func alternate(rounds, sides int, take func(side int) (sample, error)) ([][]sample, error) {
+	samples := make([][]sample, sides)
 	for round := range rounds {
-		for _, side := range []int{round % 2, 1 - round%2} {
+		for side := range sides {
+			if round%2 == 1 {
+				side = sides - 1 - side
+			}
 			s, err := take(side)
 			if err != nil {
 				return samples, err

@@ -27,6 +27,10 @@ type system interface {
 	address() string
 	// open returns a pool whose connections go to an address, which is that of the system or of a proxy.
 	open(address string, concurrent bool) (*sql.DB, error)
+	// dsn returns the name of a database at an address, with further keys.
+	dsn(address, database, keys string) string
+	// createDatabase creates an empty database for a variant, and returns a pool that reads all acknowledged writes.
+	createDatabase(name string, v variant) (*sql.DB, error)
 	// serialKey is the type of a primary key that the system assigns.
 	serialKey() string
 	// check returns an error unless the server at the address accepts writes and has two replicas.
@@ -86,11 +90,10 @@ func measure(s system, r row, duration time.Duration) (result sample, err error)
 	defer func() { err = errors.Join(err, db.Close()) }()
 	db.SetMaxOpenConns(r.clients)
 	db.SetMaxIdleConns(r.clients)
-	runtime.GC() // the garbage of the other system's driver
 
 	w := workloads[r.workload]
-	operation := func(random *rand.Rand) error { return w.do(db, random) }
-	if _, err := load(operation, r.clients, min(warmUp, duration/3)); err != nil {
+	do := func(_ int, random *rand.Rand) error { return w.do(db, random) }
+	if _, err := load(do, r.clients, min(warmUp, duration/3)); err != nil {
 		return result, err
 	}
 	blended.Store(0)
@@ -98,11 +101,23 @@ func measure(s system, r row, duration time.Duration) (result sample, err error)
 	if err != nil {
 		return result, err
 	}
+	if result, err = metered(s, do, r.clients, duration); err != nil {
+		return result, err
+	}
+	return result, errors.Join(w.checkRows(db, rowsBefore, result.operations), checkBalances(db), s.check())
+}
+
+// An operation is executed by one of the clients, which count from 0.
+type operation func(client int, random *rand.Rand) error
+
+// metered runs a load, and adds to its sample the processor time that it has taken.
+func metered(s system, do operation, clients int, duration time.Duration) (result sample, err error) {
+	runtime.GC() // the garbage of the other system's driver
 	before, err := usageOf(s)
 	if err != nil {
 		return result, err
 	}
-	if result, err = load(operation, r.clients, duration); err != nil {
+	if result, err = load(do, clients, duration); err != nil {
 		return result, err
 	}
 	if result.used, err = usageOf(s); err != nil {
@@ -111,11 +126,11 @@ func measure(s system, r row, duration time.Duration) (result sample, err error)
 	for part := range before {
 		result.used[part] -= before[part]
 	}
-	return result, errors.Join(w.checkRows(db, rowsBefore, result.operations), checkBalances(db), s.check())
+	return result, nil
 }
 
 // load lets clients run an operation again and again for a duration. A client ends at its first error.
-func load(operation func(*rand.Rand) error, clients int, duration time.Duration) (sample, error) {
+func load(do operation, clients int, duration time.Duration) (sample, error) {
 	var (
 		mu      sync.Mutex
 		result  sample
@@ -124,14 +139,14 @@ func load(operation func(*rand.Rand) error, clients int, duration time.Duration)
 		running sync.WaitGroup
 		start   = time.Now()
 	)
-	for range clients {
+	for client := range clients {
 		running.Go(func() {
 			random := rand.New(rand.NewPCG(rand.Uint64(), 0))
 			for more := true; more; {
 				begun := time.Now()
-				err, repeated := operation(random), 0
+				err, repeated := do(client, random), 0
 				for ; errors.Is(err, driver.ErrBusy) && repeated < maxRepetitions; repeated++ {
-					err = operation(random)
+					err = do(client, random)
 				}
 				mu.Lock()
 				result.repeated += repeated

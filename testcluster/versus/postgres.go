@@ -190,9 +190,25 @@ func (p *postgres) name() string      { return "PostgreSQL " + p.version }
 func (p *postgres) address() string   { return p.primary }
 func (p *postgres) serialKey() string { return "BIGSERIAL PRIMARY KEY" }
 
+func (p *postgres) dsn(address, database, keys string) string {
+	return "postgres://postgres@" + address + "/" + database + "?" + strings.TrimSuffix("sslmode=require&"+keys, "&")
+}
+
 // open has no use for concurrent, because all transactions of PostgreSQL are.
 func (p *postgres) open(address string, _ bool) (*sql.DB, error) {
-	return sql.Open("pgx", "postgres://postgres@"+address+"/postgres?sslmode=require")
+	return sql.Open("pgx", p.dsn(address, "postgres", ""))
+}
+
+func (p *postgres) createDatabase(name string, _ variant) (*sql.DB, error) {
+	db, err := p.open(p.primary, false)
+	if err != nil {
+		return nil, err
+	}
+	if err := errors.Join(execute(db, []string{"CREATE DATABASE " + name}), db.Close()); err != nil {
+		return nil, err
+	}
+	// The checks are too short to gain from compiled queries.
+	return sql.Open("pgx", p.dsn(p.primary, name, "jit=off"))
 }
 
 func (p *postgres) check() error {

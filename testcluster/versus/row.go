@@ -21,11 +21,22 @@ type row struct {
 }
 
 // standardRows are measured if no row is named.
-var standardRows = strings.Fields(`insert:1 insert:16 insert:64 bulk:4 read:1 read:16 blend:16
-	page:1 page:16 report:1 report:4 create:1 checkout:1 tpcb:1 create:64 checkout:64 tpcb:64
-	create:64:concurrent checkout:64:concurrent tpcb:64:concurrent
-	create:64:1ms checkout:64:1ms tpcb:64:1ms
-	create:64:concurrent:1ms checkout:64:concurrent:1ms tpcb:64:concurrent:1ms`)
+var standardRows = strings.Fields(`insert:1 insert:64 bulk:4 read:1 read:16 blend:16 page:16 join:16 sorted:16 report:4
+	create:1 tpcb:1 checkout:64 tpcb:64 tpcb:64:concurrent create:64:1ms tpcb:64:1ms
+	create:64:concurrent:1ms checkout:64:concurrent:1ms tpcb:64:concurrent:1ms
+	tpcc:32:1ms gorm:32:1ms queue:32:1ms`)
+
+// workloadNames returns the names of all workloads, which include the applications.
+func workloadNames() []string {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(workloads)), maps.Keys(applications))
+	slices.Sort(names)
+	return names
+}
+
+func (r row) isApplication() bool {
+	_, is := applications[r.workload]
+	return is
+}
 
 // chooseRows returns the rows that the arguments name, or the standard rows if there is no argument.
 func chooseRows(args []string) (rows []row, err error) {
@@ -34,7 +45,7 @@ func chooseRows(args []string) (rows []row, err error) {
 	}
 	for _, arg := range args {
 		texts := []string{arg}
-		if _, isName := workloads[arg]; isName {
+		if slices.Contains(workloadNames(), arg) {
 			texts = slices.DeleteFunc(slices.Clone(standardRows), func(text string) bool { return !strings.HasPrefix(text, arg+":") })
 		}
 		for _, text := range texts {
@@ -51,8 +62,8 @@ func chooseRows(args []string) (rows []row, err error) {
 func parseRow(text string) (r row, err error) {
 	fields := strings.Split(text, ":")
 	r.workload = fields[0]
-	if _, known := workloads[r.workload]; !known {
-		return r, fmt.Errorf("the workloads are %s", strings.Join(slices.Sorted(maps.Keys(workloads)), ", "))
+	if !slices.Contains(workloadNames(), r.workload) {
+		return r, fmt.Errorf("the workloads are %s", strings.Join(workloadNames(), ", "))
 	}
 	if len(fields) > 1 {
 		r.clients, err = strconv.Atoi(fields[1])
@@ -63,6 +74,9 @@ func parseRow(text string) (r row, err error) {
 	rest := fields[2:]
 	if len(rest) > 0 && rest[0] == "concurrent" {
 		r.concurrent, rest = true, rest[1:]
+	}
+	if r.concurrent && r.isApplication() {
+		return r, fmt.Errorf("%s has variants: select one with -variants concurrent", r.workload)
 	}
 	if len(rest) > 0 {
 		r.roundTrip, err = time.ParseDuration(rest[0])

@@ -10,6 +10,9 @@ const (
 	branches = 10
 	tellers  = 10 * branches
 	accounts = 200_000
+
+	buyers = 1000 // the first accounts
+	sales  = 50 * buyers
 )
 
 // balances are the tables of TPC-B in which each transaction changes a balance.
@@ -18,24 +21,30 @@ var balances = []struct {
 	rows  int
 }{{"branch", branches}, {"teller", tellers}, {"account", accounts}}
 
-func createTables(s system) (err error) {
+func createTables(s system) error {
 	key := s.serialKey()
 	statements := []string{
 		"CREATE TABLE note(id " + key + ", owner BIGINT, body TEXT)",
 		"CREATE TABLE purchase(id " + key + ", account BIGINT, seen BIGINT)",
 		"CREATE TABLE item(id " + key + ", purchase BIGINT REFERENCES purchase(id), amount BIGINT)",
 		"CREATE TABLE history(teller BIGINT, branch BIGINT, account BIGINT, delta BIGINT, at TIMESTAMP)",
+		"CREATE TABLE sale(id INTEGER PRIMARY KEY, account INTEGER, teller INTEGER, day INTEGER, total BIGINT)",
+		fill("sale", sales, "i + 1, i %% %d + 1, i * 7 %% %d + 1, i * 31 %% 365, i", buyers, tellers),
+		"CREATE INDEX sale_account ON sale(account, day)",
 	}
 	for _, b := range balances {
 		statements = append(statements,
 			"CREATE TABLE "+b.table+"(id INTEGER PRIMARY KEY, balance BIGINT, filler TEXT)",
-			fmt.Sprintf("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %d) INSERT INTO %s SELECT i, 0, '%84s' FROM n", b.rows, b.table, ""))
+			fill(b.table, b.rows, "i + 1, 0, '%84s'", ""))
 	}
 	db, err := s.open(s.address(), false)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, db.Close()) }()
+	return errors.Join(execute(db, statements), db.Close())
+}
+
+func execute(db *sql.DB, statements []string) error {
 	for _, statement := range statements {
 		if _, err := db.Exec(statement); err != nil {
 			return fmt.Errorf("%.40s: %w", statement, err)

@@ -59,6 +59,39 @@ func (t *table) footer() string {
 		math.Exp(sum/float64(len(t.ratios))), slices.Min(t.ratios))
 }
 
+// A standing is the result of a contender.
+type standing struct {
+	system, variant string
+	samples         []sample
+	failures        float64 // per 1,000 transactions
+	lost            int     // updates
+}
+
+// applicationTable formats the standings of a row, with the ratio of each rate to those of the first ones, its bases.
+func applicationTable(r row, standings []standing, bases int) string {
+	cells := []string{fmt.Sprintf("%s, %d clients", label(r), r.clients), "per second"}
+	for _, base := range standings[:bases] {
+		cells = append(cells, "ratio to "+base.system+", "+base.variant)
+	}
+	cells = append(cells, "failures per 1,000", "lost updates", "median, ms", "99th percentile, ms", "leader, ms")
+	text := "\n" + join(cells) + strings.Repeat("|---", len(cells)) + "|\n"
+	for _, s := range standings {
+		rate := median(s.samples, sample.rate)
+		cells = []string{s.system + ", " + s.variant, grouped(rate)}
+		for _, base := range standings[:bases] {
+			cells = append(cells, fmt.Sprintf("%.2f", rate/median(base.samples, sample.rate)))
+		}
+		leader := "" // unless the system tells its processor time
+		if cost := median(s.samples, func(s sample) float64 { return s.cost(0) }); cost > 0 {
+			leader = fmt.Sprintf("%.2f", cost/1e3)
+		}
+		text += join(append(cells, fmt.Sprintf("%.1f", s.failures), strconv.Itoa(s.lost),
+			fmt.Sprintf("%.1f", median(s.samples, func(s sample) float64 { return s.p50.Seconds() * 1e3 })),
+			fmt.Sprintf("%.1f", median(s.samples, func(s sample) float64 { return s.p99.Seconds() * 1e3 })), leader))
+	}
+	return text
+}
+
 func join(cells []string) string { return "| " + strings.Join(cells, " | ") + " |\n" }
 
 func label(r row) string {

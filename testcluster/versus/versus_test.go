@@ -24,7 +24,7 @@ func TestChooseRows(t *testing.T) {
 	if rows, err = chooseRows(nil); err != nil || fmt.Sprint(rows) != fmt.Sprint(standardRows) {
 		t.Errorf("the standard rows are %v, %v", rows, err)
 	}
-	for name := range workloads {
+	for _, name := range workloadNames() {
 		if rows, err := chooseRows([]string{name}); err != nil || len(rows) == 0 {
 			t.Errorf("%s has the standard rows %v, %v", name, rows, err)
 		}
@@ -37,6 +37,7 @@ func TestChooseRows(t *testing.T) {
 		"insert:257":            "clients",
 		"insert:1:-1ms":         "round trip",
 		"insert:1:exclusive":    "round trip",
+		"tpcc:1:concurrent":     "-variants",
 		"tpcb:1:1ms:concurrent": "round trip",
 	} {
 		if _, err := parseRow(text); err == nil || !strings.Contains(err.Error(), want) {
@@ -59,7 +60,7 @@ func FuzzRow(f *testing.F) {
 
 func TestAlternate(t *testing.T) {
 	var order []int
-	samples, err := alternate(3, func(side int) (sample, error) {
+	samples, err := alternate(3, 2, func(side int) (sample, error) {
 		order = append(order, side)
 		return sample{operations: len(order)}, nil
 	})
@@ -116,7 +117,7 @@ func TestLoadRepeatsOnlyConflicts(t *testing.T) {
 		{slices.Repeat([]error{driver.ErrBusy}, 20), 11, driver.ErrBusy},
 	} {
 		calls := 0
-		s, err := load(func(*rand.Rand) error {
+		s, err := load(func(int, *rand.Rand) error {
 			if calls++; calls <= len(c.failures) {
 				return c.failures[calls-1]
 			}

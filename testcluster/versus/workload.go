@@ -49,6 +49,16 @@ var workloads = map[string]workload{
 		}
 		return rows.Err()
 	}},
+	// join reads a row with its two parents.
+	"join": {detail: " of three tables", do: func(db *sql.DB, r *rand.Rand) error {
+		return expectRows(db, 1, `SELECT s.day, s.total, a.balance, t.balance FROM sale s
+			JOIN account a ON a.id = s.account JOIN teller t ON t.id = s.teller WHERE s.id = $1`, 1+r.IntN(sales))
+	}},
+	// sorted reads the newest children of a row. As in the statements of ORMs, the limit is a parameter too.
+	"sorted": {detail: " page of 20 rows", do: func(db *sql.DB, r *rand.Rand) error {
+		return expectRows(db, 20, "SELECT id, day, total FROM sale WHERE account = $1 ORDER BY day DESC LIMIT $2",
+			1+r.IntN(buyers), 20)
+	}},
 	// report aggregates a tenth of the accounts.
 	"report": {detail: " over 20,000 rows", do: func(db *sql.DB, r *rand.Rand) error {
 		from := r.IntN(accounts - accounts/10)
@@ -113,6 +123,14 @@ func insert(db *sql.DB, r *rand.Rand) error {
 
 func read(db *sql.DB, r *rand.Rand) error {
 	_, err := number(db, "SELECT balance FROM account WHERE id = $1", 1+r.IntN(accounts))
+	return err
+}
+
+func expectRows(db *sql.DB, want int, query string, args ...any) error {
+	records, err := collect(db.Query(query, args...))
+	if err == nil && len(records) != want {
+		return fmt.Errorf("%d rows instead of %d for %v: %s", len(records), want, args, query)
+	}
 	return err
 }
 
