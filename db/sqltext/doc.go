@@ -5,8 +5,8 @@
 // statement; a trigger contains semicolons that do not end it. [Split], [Skip] and [First] are the common uses of the
 // two. [ParseControl] and [ParseSavepoint] recognize the statements of transactions, and a [Nesting] follows them.
 // [Statements] yields the statements of a text, [Parameters] names the parameters of one, and [PragmaWithValue] names the
-// pragma that it sets. [ParseInsert] finds the rows of an INSERT, so that ids can be added to them. Scanning, splitting and
-// [ParseControl] allocate no memory.
+// pragma that it sets. [ParseInsert] and [ParseUpsert] find the rows of an INSERT, so that ids can be added to them.
+// Scanning, splitting and [ParseControl] allocate no memory.
 //
 // The package does not parse: only SQLite can decide whether tokens form a statement. For each statement that SQLite
 // accepts, the tokens and the end of the statement are the same as SQLite's; the tests compare them.

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Insert is a statement that inserts a fixed number of rows and has no conflict clause.
+// Insert is a statement that inserts a fixed number of rows.
 type Insert struct {
 	// Schema is empty if the statement names none.
 	Schema, Table string
@@ -19,6 +19,9 @@ type Insert struct {
 	// defaultEnd is the offset after DEFAULT VALUES, or 0.
 	defaultEnd int
 	rows       []insertRow
+	// target is the column of the clause ON CONFLICT at the offset conflictAt, or empty.
+	target     string
+	conflictAt int
 	parameters numbering
 }
 
@@ -43,6 +46,26 @@ type insertValue struct {
 // The result is nil for any other text, and for a statement that mixes parameters like ?1 with others, because a new
 // parameter would change their numbers.
 func ParseInsert(text string) *Insert {
+	if in := parseInsert(text); in != nil && in.conflictAt == 0 {
+		return in
+	}
+	return nil
+}
+
+// ParseUpsert is like ParseInsert, but the statement must have exactly one of these clauses after its rows:
+//
+//	ON CONFLICT (column) DO …
+//	ON CONFLICT DO NOTHING
+//
+// target is the column, or empty. An [Extended] statement skips a row with such a conflict, and updates nothing.
+func ParseUpsert(text string) (in *Insert, target string) {
+	if in := parseInsert(text); in != nil && in.conflictAt != 0 {
+		return in, in.target
+	}
+	return nil, ""
+}
+
+func parseInsert(text string) *Insert {
 	s := NewScanner(text)
 	first := s.Next()
 	for first.Kind == Semicolon {
@@ -56,8 +79,17 @@ func ParseInsert(text string) *Insert {
 		return nil
 	}
 	t := s.Next()
-	if t.Is("returning") {
+	if t.Is("on") {
+		in.conflictAt = t.Pos
+		if !in.scanConflict(&s) {
+			return nil
+		}
+	}
+	if t.Is("on", "returning") {
 		for ; t.Kind != End && t.Kind != Semicolon; t = s.Next() {
+			if t.Is("on") && t.Pos != in.conflictAt && s.Take("conflict") {
+				return nil
+			}
 			in.parameters.add(t)
 		}
 	}
@@ -100,6 +132,18 @@ func (in *Insert) scanTarget(s *Scanner) (ok bool) {
 	closing := s.Next()
 	in.columnsAt = closing.Pos
 	return ok && closing.Text == ")"
+}
+
+// scanConflict reads the clause ON CONFLICT from its second word to the word DO.
+func (in *Insert) scanConflict(s *Scanner) (ok bool) {
+	if !s.Take("conflict") {
+		return false
+	}
+	if !s.takeOperator("(") {
+		return s.Take("do") && s.Take("nothing")
+	}
+	in.target, ok = s.Next().Name()
+	return ok && in.target != "" && s.takeOperator(")") && s.Take("do")
 }
 
 func (in *Insert) scanRows(s *Scanner) bool {
@@ -236,6 +280,11 @@ func (x *extender) parameter(highest int) string {
 }
 
 func (x *extender) finish() Extended {
+	if in := x.in; in.target != "" {
+		// SQLite obeys the first clause for a column. The original one remains for its parameters.
+		x.copyTo(in.conflictAt)
+		x.out.WriteString(" ON CONFLICT (" + QuoteName(in.target) + ") DO NOTHING ")
+	}
 	x.copyTo(len(x.in.text))
 	x.SQL = x.out.String()
 	return x.Extended

@@ -21,5 +21,6 @@ var reasons = []reason{
 	{"shell/repl", "Options.Connect Options.Members Shell.Connect Shell.Members",
 		"the program owns the connections that .connect changes"},
 	{"transport", "Config.TakeSocket", "all kinds of connections share one budget of descriptors"},
+	{"db/sqltext", "ParseUpsert", "upserts get reserved ids, and ParseInsert has promised to refuse them"},
 	{"db/archive/s3", "Options.Logger", "it warns of ignored settings"},
 }

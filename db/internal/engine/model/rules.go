@@ -132,6 +132,8 @@ const (
 	CopiedColumns Rule = 6
 	// StoredSearch: views and triggers can use full-text search.
 	StoredSearch Rule = 6
+	// UpsertIDs: AvoidedIDs also applies to an INSERT whose clause ON CONFLICT concerns only its automatic id.
+	UpsertIDs Rule = 6
 )
 
 // SettingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database

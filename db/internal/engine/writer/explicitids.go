@@ -38,6 +38,9 @@ type insertCache struct {
 type reservingInsert struct {
 	sqltext.Extended
 	table *rowidTable
+	// isUpsert reports that the original has a clause ON CONFLICT, which an automatic id never reaches. If another row
+	// takes the explicit id, the statement changes fewer rows, which a transaction notices as a conflict.
+	isUpsert bool
 }
 
 // NewIDs describes the automatic ids that an INSERT is about to use.
@@ -59,7 +62,7 @@ func (w *Writer) WithIDs(
 		return nil, nil
 	}
 	in, err := w.inserts.analyze(w, s.Sql)
-	if in == nil || !in.fits(w, stmt) || !allNull(s.Args, in.Null) {
+	if in == nil || in.isUpsert && !w.Follows(model.UpsertIDs) || !in.fits(w, stmt) || !allNull(s.Args, in.Null) {
 		return nil, err
 	}
 	last, err := in.table.lastID(w.Conn)
@@ -121,25 +124,41 @@ func (r *insertCache) analyze(w *Writer, text string) (*reservingInsert, error) 
 		return in, nil
 	}
 	text = strings.Clone(text) // it may be a part of a large request
-	if parsed := sqltext.ParseInsert(text); parsed != nil {
-		name := sqltext.FoldName(parsed.Table)
-		table, known := r.tables[name]
-		if !known {
-			var err error
-			table, err = readRowidTable(w, name)
-			if err != nil {
-				return nil, err
-			}
-			r.tables[name] = table
-		}
-		if table != nil {
-			if extended, ok := table.withIDs(parsed); ok {
-				in = &reservingInsert{extended, table}
-			}
-		}
+	in, err := r.parse(w, text)
+	if err != nil {
+		return nil, err
 	}
 	r.inserts[text] = in
 	return in, nil
+}
+
+func (r *insertCache) parse(w *Writer, text string) (*reservingInsert, error) {
+	parsed, target := sqltext.ParseUpsert(text)
+	isUpsert := parsed != nil
+	if !isUpsert {
+		parsed = sqltext.ParseInsert(text)
+	}
+	if parsed == nil {
+		return nil, nil
+	}
+	name := sqltext.FoldName(parsed.Table)
+	table, known := r.tables[name]
+	if !known {
+		var err error
+		table, err = readRowidTable(w, name)
+		if err != nil {
+			return nil, err
+		}
+		r.tables[name] = table
+	}
+	if table == nil || isUpsert && !table.conflictsOnlyOnID(target) {
+		return nil, nil
+	}
+	extended, ok := table.withIDs(parsed)
+	if !ok {
+		return nil, nil
+	}
+	return &reservingInsert{extended, table, isUpsert}, nil
 }
 
 // fits reports whether the statement is within the limits that its original stmt is within.

@@ -20,6 +20,8 @@ type rowidTable struct {
 	ids []string
 	// singleRows is set if a trigger may change the largest rowid between two rows of a statement.
 	singleRows bool
+	// hasUnique is set if the table has a unique index.
+	hasUnique bool
 	// autoincrement is set if the table has a row in sqlite_sequence after its first insert.
 	autoincrement bool
 	// lastIDQuery returns the largest rowid and, with autoincrement, the value in sqlite_sequence.
@@ -29,13 +31,14 @@ type rowidTable struct {
 // readRowidTable returns the table with a name, or nil if there is no such rowidTable.
 func readRowidTable(w *Writer, name string) (*rowidTable, error) {
 	// Virtual tables have no root page. Only a table WITHOUT ROWID is also an index.
-	const definition = `SELECT name, sql FROM main.sqlite_schema
+	const definition = `SELECT name, sql,
+		EXISTS (SELECT 1 FROM builtin.pragma_index_list(?1, 'main') WHERE "unique") FROM main.sqlite_schema
 		WHERE type = 'table' AND name = ?1 COLLATE NOCASE AND rootpage > 0
 		AND NOT EXISTS (SELECT 1 FROM builtin.pragma_index_info(?1, 'main'))`
 	var t rowidTable
 	var sql string
 	err := w.Preparer.QueryDefinitions(definition, func(stmt *sqlite.Stmt) error {
-		t.name, sql = stmt.ColumnText(0), stmt.ColumnText(1)
+		t.name, sql, t.hasUnique = stmt.ColumnText(0), stmt.ColumnText(1), stmt.ColumnInt64(2) != 0
 		return nil
 	}, name)
 	if err != nil {
@@ -153,17 +156,25 @@ func hasKeywords(text string, keywords ...string) bool {
 	return false
 }
 
+// conflictsOnlyOnID reports whether a clause ON CONFLICT with a target, or with none, applies only to the rowid.
+func (t *rowidTable) conflictsOnlyOnID(target string) bool {
+	return target == "" && !t.hasUnique || t.isID(target)
+}
+
+func (t *rowidTable) isID(column string) bool {
+	return slices.Contains(t.ids, sqltext.FoldName(column))
+}
+
 // withIDs returns a statement for the table with a parameter for the id of each row.
 func (t *rowidTable) withIDs(in *sqltext.Insert) (x sqltext.Extended, ok bool) {
 	columns := in.Columns
 	if columns == nil && !in.DefaultValues() {
 		columns = t.inserted
 	}
-	isID := func(column string) bool { return slices.Contains(t.ids, sqltext.FoldName(column)) }
-	switch position := slices.IndexFunc(columns, isID); {
+	switch position := slices.IndexFunc(columns, t.isID); {
 	case position < 0:
 		x, ok = in.AddColumn(t.ids[0], columns), true
-	case !slices.ContainsFunc(columns[position+1:], isID):
+	case !slices.ContainsFunc(columns[position+1:], t.isID):
 		x, ok = in.ReplaceNull(position)
 	}
 	return x, ok && (len(x.After) == 1 || !t.singleRows)

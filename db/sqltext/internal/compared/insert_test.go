@@ -15,6 +15,7 @@ func FuzzParseInsert(f *testing.F) {
 	for _, seed := range []string{
 		"t(a) values(1)", "main.t as x values(?, null), (:a, :id) returning :a, ?", "t default values;", "[t]('a') values(?2), (?1)",
 		"t(id, a) values(?, (1)), (null, max(?, 2) -- c\n)", "t(a) values(1) on conflict do nothing", "t(a) values(1) union select 2", "t(",
+		"t(a) values(?), (?)on conflict(id) do update set a = ? returning id, ?",
 	} {
 		f.Add(seed)
 	}
@@ -26,6 +27,9 @@ func FuzzParseInsert(f *testing.F) {
 	f.Fuzz(func(t *testing.T, rest string) {
 		text := "insert into " + rest
 		in := sqltext.ParseInsert(text)
+		if in == nil {
+			in, _ = sqltext.ParseUpsert(text)
+		}
 		if in == nil {
 			return
 		}
