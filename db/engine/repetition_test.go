@@ -67,6 +67,20 @@ func TestInterleavedInserts(t *testing.T) {
 	}
 }
 
+// An upsert never updates the row that has taken its reserved id, even if the last rowid does not show that.
+func TestUpsertLosesItsID(t *testing.T) {
+	t.Parallel()
+	l, e := openAt(t, NewestVersion)
+	l.must(e, "create table post(id integer primary key); create table note(id integer primary key, body)")
+	x := l.beginConcurrent(e)
+	x.must("insert into post default values")
+	x.must("insert into note(body) values('own') on conflict (id) do update set body = excluded.body")
+	l.must(e, "insert into note values(1, 'other')")
+	if _, err := x.Finish(t.Context()); !errors.Is(err, ErrConflict) {
+		t.Errorf("the commit returns %v", err)
+	}
+}
+
 // A queue of jobs deletes its rows soon.
 func TestAutoincrementUsesNoIDTwice(t *testing.T) {
 	t.Parallel()
@@ -90,12 +104,14 @@ func TestLongTransactionKeepsLock(t *testing.T) {
 	const count = "with recursive n(i) as (select 1 union all select i + 1 from n where i < %d) select count(*) from n"
 	for _, c := range []struct {
 		statement string
+		repeats   bool
 		after     int
 	}{
-		{"select 1", txn.MaxObserved},
-		{fmt.Sprintf(count, 10_000), 2},
-		{"create table if not exists u(a)", 1},
-		{"select length(?)", 1},
+		{"select 1", false, txn.MaxObserved},
+		{"select 1", true, 129},
+		{fmt.Sprintf(count, 10_000), true, 2},
+		{"create table if not exists u(a)", true, 1},
+		{"select length(?)", true, 1},
 	} {
 		e, l := openWithTable(t, nil)
 		x := l.beginConcurrent(e)
@@ -105,7 +121,9 @@ func TestLongTransactionKeepsLock(t *testing.T) {
 		}
 		n := 0
 		for ; !x.KeepsLock() && n <= txn.MaxObserved; n++ {
-			l.must(e, "update t set n = n + 2")
+			if c.repeats {
+				l.must(e, "update t set n = n + 2")
+			}
 			x.must(c.statement, args...)
 		}
 		if _, err := e.Begin(SessionValues{}, x.stamp()); n != c.after || !errors.Is(err, ErrTransactionOpen) {

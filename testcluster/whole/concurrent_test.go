@@ -14,8 +14,15 @@ import (
 	"github.com/rsqld/rsqld/db/driver"
 )
 
+const (
+	// changesNoRow is a statement whose result is never provisional.
+	changesNoRow = "delete from account where 0"
+	// lease is the time for which a writer waits for an idle concurrent transaction that has used its rows.
+	lease = 500 * time.Millisecond
+)
+
 // TestConflicts proves that a concurrent transaction fails with a conflict if and only if another writer has changed one of its
-// results, at its next statement and at its commit.
+// results, at its next statement with a final result and at its commit.
 func TestConflicts(t *testing.T) {
 	t.Parallel()
 	const reset = `drop table if exists account; drop table if exists note;
@@ -49,7 +56,7 @@ func TestConflicts(t *testing.T) {
 	}
 	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		other := c.Client()
-		for next, n := range map[string]*Node{"select 1": c.Follower(), "commit": c.Leader()} {
+		for next, n := range map[string]*Node{changesNoRow: c.Follower(), "commit": c.Leader()} {
 			client := c.Client(n.number)
 			for _, test := range tests {
 				c.must(other.Exec(reset))
@@ -60,7 +67,7 @@ func TestConflicts(t *testing.T) {
 				if c.must(other.Exec(test.other)); other.conn.Transaction() == driver.TxOpen {
 					c.must(other.Exec("commit"))
 				}
-				if time.Since(begun) > held {
+				if time.Since(begun) > lease+promptly {
 					c.Errorf("%s: the other writer has waited for %v", test.name, time.Since(begun))
 				}
 				if err := client.Exec(next); isConflict(err) != test.conflict || err != nil && !test.conflict {
@@ -79,7 +86,7 @@ func TestLongTransactionKeepsTheLock(t *testing.T) {
 	t.Parallel()
 	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		client, other := c.Client(), c.Client()
-		for _, long := range []string{strings.Repeat("select 1;", 16), "create table fresh(a)"} {
+		for _, long := range []string{strings.Repeat("select 1;", 512), "create table fresh(a)"} {
 			for _, text := range []string{concurrent, "select count(*) from t", long} {
 				c.must(client.Exec(text))
 			}
@@ -101,6 +108,7 @@ func TestChildrenHaveTheirParents(t *testing.T) {
 	inserts := []string{
 		"insert into %s(name) values('%s')", "insert into %s(name) values('%s')", "insert or replace into %s(name) values('%s')",
 		"insert into %s(name) values('%s') on conflict do update set name = excluded.name", "insert into %s(name) select '%s'",
+		"insert into %s(name) values('%s') on conflict (rowid) do update set name = excluded.name",
 	}
 	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		admin := c.Admin()
@@ -185,6 +193,7 @@ func (c *Client) family(ctx context.Context, begin, parent, table, name string) 
 }
 
 // TestHotRow proves that RunTx ends for every client if all of them read and change one row, and that no update is lost.
+// Their conditions differ, so they do not take turns.
 func TestHotRow(t *testing.T) {
 	t.Parallel()
 	const clients, each = 16, 5
@@ -193,7 +202,7 @@ func TestHotRow(t *testing.T) {
 		c.must(admin.Exec("create table hot(n); insert into hot values(0)"))
 		var group sync.WaitGroup
 		var calls atomic.Int64
-		for range clients {
+		for i := range clients {
 			pool := sql.OpenDB(c.ClientWith(driver.Config{TxLock: driver.TxLockConcurrent}).connector)
 			group.Go(func() {
 				defer pool.Close()
@@ -203,7 +212,7 @@ func TestHotRow(t *testing.T) {
 						attempts++
 						calls.Add(1)
 						var n int
-						if err := tx.QueryRow("select n from hot").Scan(&n); err != nil {
+						if err := tx.QueryRow("select n from hot where ? >= 0", i).Scan(&n); err != nil {
 							return err
 						}
 						time.Sleep(time.Millisecond)

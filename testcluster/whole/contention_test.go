@@ -210,7 +210,8 @@ func TestRollbackValidates(t *testing.T) {
 				{driver.LevelSession, "update b set n = 1", []string{"rollback"}, -1},
 				{driver.LevelSession, both, []string{"rollback"}, 1},
 				{driver.LevelSession, both, []string{"commit"}, 1},
-				{driver.LevelSession, both, []string{"select 1", "rollback"}, 1},
+				{driver.LevelSession, both, []string{"select 1", "rollback"}, 2},
+				{driver.LevelSession, both, []string{"delete from a where 0", "rollback"}, 1},
 				{driver.LevelLinearizable, both, []string{"rollback"}, 0},
 			} {
 				client := c.ClientWith(driver.Config{Level: test.level}, n.number)

@@ -2,233 +2,323 @@ package store
 
 import (
 	"context"
-	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/usage"
 )
 
-// If two concurrent transactions read a row and write it back, one has a conflict. After that the text of the read is
-// hot: a transaction that executes it takes a guard for its rows, and keeps it until its end. Others wait for the
-// guard, and then read the new row. Guards only order transactions. Validation alone decides whether one commits, so
-// it is always safe to continue without a guard.
+// If two concurrent transactions read a row and write it back, one has a conflict. To prevent that, a statement first
+// claims its columns at the guard of its rows, until the end of its transaction. It waits while its claim collides with
+// that of another transaction, and then sees the new row. label.go estimates the rows, and habit.go the columns.
+//
+// Guards only order transactions. Validation alone decides whether one commits, so it is always safe to continue
+// without waiting.
 
 const (
-	// hotTime is how long a text stays hot after a conflict, or after a wait that has prevented one.
-	hotTime = 10 * time.Second
-	// guardLease is the time after which a holder loses a guard to a waiter, unless it waits itself.
+	// guardLease is the time without a request after which a transaction loses a claim for which another one waits.
 	guardLease = 500 * time.Millisecond
 	// maxGuardWait bounds the waits of a request.
 	maxGuardWait = 3 * time.Second
-	// commonAfter is the number of consecutive readers with an unchanged result after which a guard lets all pass.
+	// commonAfter is the number of consecutive needless guesses after which a guard ignores guesses. ORMs read a row
+	// with the same text whether they will write it or not, and the readers of a popular row must overlap.
 	commonAfter = 8
-	// maxRemembered bounds the hot texts of a database, and the guards without a holder.
+	// maxRemembered bounds the habits of a database, and the guards without a claim.
 	maxRemembered = 1024
-	// maxGuardTexts bounds the results that a guard remembers.
-	maxGuardTexts = 16
 )
-
-var errDeadlock = fmt.Errorf("%w, or is about to: both wait for each other (deadlock)", engine.ErrConflict)
 
 // guards contains those of a database. The zero value is ready for use.
 type guards struct {
-	mu sync.Mutex // also guards the fields of each guard and reader
-	// hot contains the time until which each text is hot.
-	hot    map[uint64]time.Time
+	mu     sync.Mutex // also guards the fields of each guard, claim and claimant
+	habits habits
 	byRows map[uint64]*guard
+	// searches counts the searches for a deadlock.
+	searches uint64
 }
 
-// guard orders the transactions that execute hot texts for the same rows.
+// guard orders the transactions that use the same rows.
 type guard struct {
 	rows uint64
-	// holder is nil only if queue is empty.
-	holder *reader
-	queue  []*reader
-	// results contains the hash of what each text has read last. unchanged counts the waiters that have read it again.
-	results   map[uint64]uint64
-	unchanged int
-	// isFresh reports that the holder has not read yet, and wasAwaited that it has waited.
-	isFresh, wasAwaited bool
+	// A claim in the queue waits for those in held and before it in the queue with which it collides.
+	held, queue []*claim
+	// needless counts the consecutive transactions that were awaited here, and have not reused what they had claimed.
+	needless int
 }
 
-// reader is a transaction as the guards know it.
-type reader struct {
+// claim is that of one statement.
+type claim struct {
+	by    *claimant
+	guard *guard
+	habit *habit
+	// own is the access of the statement. access also contains the guess of its habit, unless the guard ignores that.
+	own, access access
+}
+
+// claimant is a transaction or a single write as the guards know it.
+type claimant struct {
 	// name returns the id of its session.
 	name func() string
-	// held contains the guards that it has got, and since is the end of its last wait or the time of the newest one.
-	held  []*guard
-	since time.Time
-	// awaited is the guard for which it waits, or nil. It may be read without the lock. ready is closed after the wait.
-	awaited  atomic.Pointer[guard]
-	ready    chan struct{}
+	// idleSince returns the time of the last request, unless one is running.
+	idleSince func() (time.Time, bool)
+
+	history history
+	// claims contains all that it has made, including those that it has lost.
+	claims []*claim
+	// awaited is its claim in a queue, or nil. It may be read without the lock. ready is closed after the wait.
+	awaited atomic.Pointer[claim]
+	ready   chan struct{}
+	// visited is the number of the last search for a deadlock that has reached it.
+	visited  uint64
 	hasEnded bool
 }
 
-// noteConflict makes the text of a label hot.
+// noteConflict makes the text of a label claim its rows from now on.
 func (gs *guards) noteConflict(l txn.Label) {
-	if l == (txn.Label{}) {
-		return
-	}
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
-	if gs.hot == nil {
-		gs.hot, gs.byRows = make(map[uint64]time.Time), make(map[uint64]*guard)
-	}
-	if len(gs.hot) >= maxRemembered {
-		clear(gs.hot)
-	}
-	gs.hot[l.Text] = time.Now().Add(hotTime)
-	if g := gs.byRows[l.Rows]; g != nil {
-		g.unchanged = 0
+	if h := gs.habits.byText[l.Text]; h != nil {
+		h.hasConflicted = true
 	}
 }
 
-// request takes the guard of a label if one is needed. If mustWait is set, the caller must call wait.
-func (gs *guards) request(r *reader, l txn.Label) (mustWait bool, err error) {
+// noteCommit records that the texts of a transaction have shown what follows them.
+func (gs *guards) noteCommit(c *claimant) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
-	if until, is := gs.hot[l.Text]; !is || r.hasEnded || time.Now().After(until) {
-		return false, nil
+	for _, e := range c.history {
+		e.habit.isKnown = true
 	}
+}
+
+// request makes the claim for a text of a transaction, if it needs one. If mustWait is set, the caller must call wait.
+func (gs *guards) request(c *claimant, l label, text string) (mustWait bool) {
+	gs.mu.Lock()
+	defer gs.mu.Unlock()
+	h := gs.habits.of(l, text)
+	c.history.add(h)
+	own, guess, ok := h.needs()
+	if !ok || c.hasEnded {
+		return false
+	}
+	g := gs.guardOf(l.Rows)
+	if g.needless >= commonAfter {
+		guess = nil
+	}
+	return gs.add(&claim{c, g, h, own, access{own.reads.union(guess), own.writes.union(guess)}})
+}
+
+// requestSingle is request for a write outside of a transaction. It cannot have a conflict, so it claims no reads.
+func (gs *guards) requestSingle(c *claimant, l label, text string) (mustWait bool) {
+	gs.mu.Lock()
+	defer gs.mu.Unlock()
 	g := gs.byRows[l.Rows]
 	if g == nil {
-		if len(gs.byRows) >= maxRemembered {
-			maps.DeleteFunc(gs.byRows, func(_ uint64, g *guard) bool { return g.holder == nil })
-		}
-		g = &guard{rows: l.Rows, results: make(map[uint64]uint64)}
-		gs.byRows[l.Rows] = g
+		return false
 	}
-	switch {
-	case g.holder == r, g.unchanged >= commonAfter:
-		return false, nil
-	case g.holder == nil:
-		g.grant(r, false)
-		return false, nil
-	}
-	for next := g; next != nil; next = next.holder.awaited.Load() {
-		if next.holder == r {
-			return false, errDeadlock
-		}
-	}
-	// One that holds guards precedes those without any. That shortens the chains of waiters, and so avoids deadlocks.
-	place := slices.IndexFunc(g.queue, func(other *reader) bool { return len(r.held) > 0 && len(other.held) == 0 })
-	if place < 0 {
-		place = len(g.queue)
-	}
-	g.queue, r.ready = slices.Insert(g.queue, place, r), make(chan struct{})
-	r.awaited.Store(g)
-	return true, nil
+	own := access{writes: gs.habits.of(l, text).access.writes}
+	return gs.add(&claim{c, g, nil, own, own})
 }
 
-// wait returns when the reader has the guard, needs none or has ended, or when ctx ends.
-func (gs *guards) wait(ctx context.Context, r *reader) {
-	defer usage.Begin(ctx, &usage.Wait{For: "contended row", Blocker: func() string { return gs.blocker(r) }}).End()
-	timer := time.NewTimer(gs.checkLease(r))
+func (gs *guards) guardOf(rows uint64) *guard {
+	g := gs.byRows[rows]
+	if g == nil {
+		if gs.byRows == nil {
+			gs.byRows = make(map[uint64]*guard)
+		}
+		g = &guard{rows: rows}
+		gs.byRows[rows] = g
+	}
+	return g
+}
+
+// add grants a claim, or puts it into the queue of its guard. A claim that would complete a deadlock is granted.
+func (gs *guards) add(x *claim) (mustWait bool) {
+	c, g := x.by, x.guard
+	if slices.ContainsFunc(g.held, x.isWithin) {
+		return false
+	}
+	places := []int{len(g.queue)}
+	if len(c.claims) > 0 {
+		// It precedes those for which nobody can wait. That shortens the chains of waiters, and so avoids deadlocks.
+		isFirstClaim := func(other *claim) bool { return len(other.by.claims) == 1 }
+		if i := slices.IndexFunc(g.queue, isFirstClaim); i >= 0 {
+			places[0] = i
+		}
+		places = append(places, 0) // a waiter may wait for it
+	}
+	c.claims = append(c.claims, x)
+	for _, place := range places {
+		if x.blocker(g.queue[:place]) == nil {
+			break
+		}
+		g.queue = slices.Insert(g.queue, place, x)
+		if gs.searches++; len(c.claims) == 1 || !gs.leadsTo(x, c) {
+			c.ready = make(chan struct{})
+			c.awaited.Store(x)
+			return true
+		}
+		g.queue = slices.Delete(g.queue, place, place+1)
+	}
+	g.held = append(g.held, x)
+	return false
+}
+
+// isWithin reports whether a claim that is held makes x unnecessary.
+func (x *claim) isWithin(held *claim) bool {
+	return held.by == x.by && held.access.reads.includes(x.own.reads) && held.access.writes.includes(x.own.writes)
+}
+
+func (x *claim) collides(other *claim) bool {
+	return other.by != x.by && x.access.collides(other.access)
+}
+
+// blocker returns a claim that is held or in ahead, and for which x must wait. It returns nil if there is none.
+func (x *claim) blocker(ahead []*claim) *claim {
+	for _, list := range [...][]*claim{x.guard.held, ahead} {
+		if i := slices.IndexFunc(list, x.collides); i >= 0 {
+			return list[i]
+		}
+	}
+	return nil
+}
+
+// ahead returns the claims that precede x in its queue.
+func (x *claim) ahead() []*claim { return x.guard.queue[:slices.Index(x.guard.queue, x)] }
+
+// leadsTo reports whether a claim in a queue waits for c, directly or through others.
+func (gs *guards) leadsTo(x *claim, c *claimant) bool {
+	for _, list := range [...][]*claim{x.guard.held, x.ahead()} {
+		for _, other := range list {
+			if other.by.visited == gs.searches || !x.collides(other) {
+				continue
+			}
+			other.by.visited = gs.searches
+			if next := other.by.awaited.Load(); other.by == c || next != nil && gs.leadsTo(next, c) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// wait returns when the claim is granted or the claimant has ended. At the deadline, or when ctx ends, it grants the
+// claim regardless of others.
+func (gs *guards) wait(ctx context.Context, c *claimant, deadline time.Time) {
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	defer usage.Begin(ctx, &usage.Wait{For: "contended row", Blocker: func() string { return gs.blocker(c) }}).End()
+	timer := time.NewTimer(gs.checkLeases(c))
 	defer timer.Stop()
 	for {
 		select {
-		case <-r.ready:
+		case <-c.ready:
 			return
 		case <-timer.C:
-			timer.Reset(gs.checkLease(r))
+			timer.Reset(gs.checkLeases(c))
 		case <-ctx.Done():
 			gs.mu.Lock()
-			r.endWait()
+			c.endWait()
 			gs.mu.Unlock()
 			return
 		}
 	}
 }
 
-// blocker names the session for which a reader waits.
-func (gs *guards) blocker(r *reader) string {
+// blocker names a session for which a claimant waits.
+func (gs *guards) blocker(c *claimant) string {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
-	if g := r.awaited.Load(); g != nil {
-		return g.holder.name()
+	if x := c.awaited.Load(); x != nil {
+		return x.blocker(x.ahead()).by.name()
 	}
 	return ""
 }
 
-// checkLease takes the guard for which r waits from a slow holder. It returns the time until the next check.
-func (gs *guards) checkLease(r *reader) time.Duration {
+// checkLeases removes the claims of idle transactions for which c waits. It returns the time until the next check.
+func (gs *guards) checkLeases(c *claimant) time.Duration {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
-	if g := r.awaited.Load(); g != nil && g.holder.awaited.Load() == nil {
-		if left := guardLease - time.Since(g.holder.since); left > 0 {
-			return left
+	x, next := c.awaited.Load(), guardLease
+	if x == nil {
+		return next
+	}
+	g, before := x.guard, len(x.guard.held)
+	g.held = slices.DeleteFunc(g.held, func(held *claim) bool {
+		since, isIdle := held.by.idleSince()
+		if !isIdle || !x.collides(held) {
+			return false
 		}
-		g.pass()
+		left := guardLease - time.Since(since)
+		if left > 0 {
+			next = min(next, left)
+		}
+		return left <= 0
+	})
+	if len(g.held) < before {
+		g.admit()
 	}
-	return guardLease
+	return next
 }
 
-// noteResult learns from the hash of what a reader has read whether its wait was useful.
-func (gs *guards) noteResult(r *reader, l txn.Label, result uint64) {
+// release ends the wait of a claimant, and removes its claims. It makes no further ones.
+func (gs *guards) release(c *claimant) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
-	g := gs.byRows[l.Rows]
-	if g == nil || g.holder != r || !g.isFresh {
-		return
-	}
-	switch last, isKnown := g.results[l.Text]; {
-	case !g.wasAwaited, !isKnown:
-	case result != last:
-		g.unchanged, gs.hot[l.Text] = 0, time.Now().Add(hotTime)
-	default:
-		g.unchanged++
-	}
-	if len(g.results) >= maxGuardTexts {
-		clear(g.results)
-	}
-	g.results[l.Text], g.isFresh = result, false
-	for g.unchanged >= commonAfter && len(g.queue) > 0 {
-		g.queue[0].endWait()
-	}
-}
-
-// release ends the wait of a reader, and releases its guards. It gets no further ones.
-func (gs *guards) release(r *reader) {
-	gs.mu.Lock()
-	defer gs.mu.Unlock()
-	r.endWait()
-	for _, g := range r.held {
-		if g.holder != r {
+	c.endWait()
+	for _, x := range c.claims {
+		g := x.guard
+		i := slices.Index(g.held, x)
+		if i < 0 {
 			continue
 		}
-		g.pass()
-		if g.holder == nil && g.unchanged == 0 {
+		g.held = slices.Delete(g.held, i, i+1)
+		g.noteEnd(x)
+		g.admit()
+		if len(g.held) == 0 && (g.needless == 0 || len(gs.byRows) > maxRemembered) {
 			delete(gs.byRows, g.rows)
 		}
 	}
-	r.held, r.hasEnded = nil, true
+	c.claims, c.hasEnded = nil, true
 }
 
-// pass gives the guard to the first waiter, if there is one.
-func (g *guard) pass() {
-	g.holder = nil
-	if len(g.queue) > 0 {
-		g.grant(g.queue[0], true)
-		g.holder.endWait()
+// noteEnd learns from a claim that was held until the end of its transaction whether guesses help at this guard.
+func (g *guard) noteEnd(x *claim) {
+	isAwaitedGuess := func(waiting *claim) bool { return x.collides(waiting) && !x.own.collides(waiting.own) }
+	switch {
+	case x.by.history.hasReused(x.habit):
+		g.needless = 0
+	case slices.ContainsFunc(g.queue, isAwaitedGuess):
+		g.needless++
+	}
+	if g.needless >= commonAfter {
+		for _, list := range [...][]*claim{g.held, g.queue} {
+			for _, other := range list {
+				other.access = other.own
+			}
+		}
 	}
 }
 
-func (g *guard) grant(r *reader, hasWaited bool) {
-	g.holder, g.isFresh, g.wasAwaited = r, true, hasWaited
-	r.held, r.since = append(r.held, g), time.Now()
+// admit grants the claims in the queue that need not wait any longer.
+func (g *guard) admit() {
+	for i := 0; i < len(g.queue); {
+		if x := g.queue[i]; x.blocker(g.queue[:i]) == nil {
+			x.by.endWait()
+		} else {
+			i++
+		}
+	}
 }
 
-// endWait removes the reader from its queue, if it is in one.
-func (r *reader) endWait() {
-	if g := r.awaited.Swap(nil); g != nil {
-		g.queue = slices.DeleteFunc(g.queue, func(other *reader) bool { return other == r })
-		r.since = time.Now()
-		close(r.ready)
+// endWait grants the claim for which c waits, if there is one.
+func (c *claimant) endWait() {
+	if x := c.awaited.Swap(nil); x != nil {
+		g := x.guard
+		g.queue = slices.DeleteFunc(g.queue, func(other *claim) bool { return other == x })
+		g.held = append(g.held, x)
+		close(c.ready)
 	}
 }

@@ -1,109 +1,262 @@
 package store
 
 import (
-	"context"
-	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/db/internal/engine/txn"
-	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-func hotRow(n uint64) txn.Label { return txn.Label{Text: 1, Rows: n} }
+var guardSeed = flag.Uint64("seed", 1, "the seed of TestGuardsMakeProgress")
 
-// withGuards runs f in virtual time after a conflict of the text of hotRow. ask requests a guard.
-func withGuards(t *testing.T, f func(t *testing.T, gs *guards, ask func(r *reader, l txn.Label, waits bool))) {
-	synctest.Test(t, func(t *testing.T) {
-		gs := new(guards)
-		gs.noteConflict(hotRow(0))
-		f(t, gs, func(r *reader, l txn.Label, waits bool) {
-			t.Helper()
-			if got, err := gs.request(r, l); got != waits || err != nil {
-				t.Fatalf("waits for %v: %t, %v", l, got, err)
+const (
+	readN  = "select n from pot where id = %d"
+	writeN = "update pot set n = 5 where id = %d"
+)
+
+// contest runs transactions at the guards of a database.
+type contest struct {
+	guards
+	t *testing.T
+}
+
+// player is a transaction, which is busy unless quiet is set.
+type player struct {
+	claimant
+	contest *contest
+	quiet   time.Time
+}
+
+func (c *contest) begin() *player {
+	p := &player{contest: c}
+	p.idleSince = func() (time.Time, bool) { return p.quiet, !p.quiet.IsZero() }
+	return p
+}
+
+// teach commits a transaction that uses a row which no test uses.
+func (c *contest) teach(texts ...string) {
+	p := c.begin()
+	for _, text := range texts {
+		p.passes(text, -1)
+	}
+	p.commit()
+}
+
+func labelOfText(text string, row int) (label, string) {
+	text = fmt.Sprintf(text, row)
+	return labelOf(&sqlpb.Statement{Sql: text}), text
+}
+
+func (p *player) request(text string, row int) (mustWait bool) {
+	l, text := labelOfText(text, row)
+	return p.contest.request(&p.claimant, l, text)
+}
+
+func (p *player) expect(text string, row int, waits bool) *player {
+	p.contest.t.Helper()
+	if got := p.request(text, row); got != waits {
+		p.contest.t.Fatalf("%s waits: %t", fmt.Sprintf(text, row), got)
+	}
+	return p
+}
+
+func (p *player) passes(text string, row int) *player {
+	p.contest.t.Helper()
+	return p.expect(text, row, false)
+}
+
+func (p *player) waits(text string, row int) *player {
+	p.contest.t.Helper()
+	return p.expect(text, row, true)
+}
+
+func (p *player) isWaiting() bool { return p.awaited.Load() != nil }
+
+func (p *player) commit() {
+	p.contest.noteCommit(&p.claimant)
+	p.contest.release(&p.claimant)
+}
+
+// The second statement waits for the transaction of the first, after each of taught has committed.
+func TestWhoWaits(t *testing.T) {
+	const (
+		readM  = "select m from pot where id = %d"
+		addN   = "update pot set n = n + 1 where id = %d"
+		takeN  = "update pot set n = n + 1 where id = %d returning n"
+		remove = "delete from pot where id = %d"
+		insert = "insert into pot values(%d)"
+	)
+	for _, test := range []struct {
+		name          string
+		taught        [][]string
+		first, second string
+		waits         bool
+	}{
+		{"a new read", nil, readN, readN, true},
+		{"a new write", nil, addN, addN, true},
+		{"pure reads", [][]string{{readN}}, readN, readN, false},
+		{"a write after a pure read", [][]string{{readN}}, readN, writeN, false},
+		{"reads for update", [][]string{{readN}, {readN, writeN}}, readN, readN, true},
+		{"a write after a read for update", [][]string{{readN, writeN}, {addN}}, readN, addN, true},
+		{"a read for update after a write", [][]string{{readN, writeN}, {addN}}, addN, readN, true},
+		{"a write of another column", [][]string{{readN, writeN}}, readN, "update pot set m = n where id = %d", false},
+		{"a read before the write of another column", [][]string{{readM, writeN}}, readM, readM, false},
+		{"a read before the write of another table", [][]string{{readN, "delete from pan where %d"}}, readN, readN, false},
+		{"a read before an insert", [][]string{{readN, insert}}, readN, readN, true},
+		{"increments", [][]string{{addN}}, addN, addN, false},
+		{"increments that return their value", [][]string{{takeN}}, takeN, takeN, true},
+		{"increments before a read", [][]string{{addN, readN}}, addN, addN, true},
+		{"deletions", [][]string{{remove}}, remove, remove, true},
+		{"inserts before a read", [][]string{{insert, readN}}, insert, insert, false},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			c := &contest{t: t}
+			for _, texts := range test.taught {
+				c.teach(texts...)
+			}
+			first := c.begin().passes(test.first, 1)
+			other := c.begin().passes(test.second, 2)
+			second := c.begin().expect(test.second, 1, test.waits)
+			for _, p := range []*player{first, other} {
+				c.release(&p.claimant)
+			}
+			if second.isWaiting() {
+				t.Error("it waits for a transaction that has ended")
 			}
 		})
-	})
+	}
 }
 
-func TestOnlyHotTextsHaveGuards(t *testing.T) {
-	withGuards(t, func(t *testing.T, gs *guards, ask func(*reader, txn.Label, bool)) {
-		var a, b, c reader
-		ask(&a, txn.Label{Text: 2}, false)
-		ask(&b, txn.Label{Text: 2}, false)
-		ask(&a, hotRow(1), false)
-		ask(&a, hotRow(1), false)
-		ask(&b, hotRow(2), false)
-		ask(&b, hotRow(1), true)
-		time.Sleep(hotTime + 1)
-		ask(&c, hotRow(1), false)
-		gs.release(&b)
-		gs.release(&a)
-		if !task.IsClosed(b.ready) || len(gs.byRows) > 0 {
-			t.Errorf("an ended reader waits, or guards remain: %v", gs.byRows)
-		}
-	})
+func TestConflictMakesTextClaim(t *testing.T) {
+	const insert = "insert or ignore into pan values(%d)"
+	c := &contest{t: t}
+	c.teach(readN)
+	c.teach(writeN, insert)
+	for _, text := range []string{readN, insert} {
+		l, _ := labelOfText(text, 0)
+		c.noteConflict(l.Label)
+	}
+	c.begin().passes(readN, 1).passes(insert, 1)
+	c.begin().passes(readN, 1).waits(insert, 2)
+	c.begin().waits(writeN, 1)
+	c.begin().waits(readN, 1) // readers do not starve the writer
 }
 
-func TestDeadlockIsConflict(t *testing.T) {
-	withGuards(t, func(t *testing.T, gs *guards, ask func(*reader, txn.Label, bool)) {
-		var r [4]reader
-		for i := range uint64(3) {
-			ask(&r[i], hotRow(i), false)
-		}
-		ask(&r[3], hotRow(2), true)
-		ask(&r[0], hotRow(1), true)
-		ask(&r[1], hotRow(2), true)
-		if _, err := gs.request(&r[2], hotRow(0)); !errors.Is(err, engine.ErrConflict) {
-			t.Errorf("got %v", err)
-		}
-		gs.release(&r[2])
-		if !task.IsClosed(r[1].ready) || task.IsClosed(r[3].ready) {
-			t.Error("the waiter that holds a guard is not the next")
-		}
-	})
+func TestDeadlockContinues(t *testing.T) {
+	c := &contest{t: t}
+	c.teach(readN, writeN)
+	a, b, last := c.begin().passes(readN, 0), c.begin().passes(readN, 1), c.begin().passes(readN, 2)
+	newcomer := c.begin().waits(readN, 2)
+	a.waits(readN, 1)
+	b.waits(readN, 2)
+	last.passes(writeN, 2).passes(readN, 0).commit()
+	if b.isWaiting() || !newcomer.isWaiting() {
+		t.Error("the waiter for which another one waits is not the next")
+	}
 }
 
-func TestWaitsForGuardsAreBounded(t *testing.T) {
-	withGuards(t, func(t *testing.T, gs *guards, ask func(*reader, txn.Label, bool)) {
-		var idle, first, second reader
-		ask(&idle, hotRow(1), false)
-		ask(&first, hotRow(1), true)
-		ask(&second, hotRow(1), true)
-		began := time.Now()
-		gs.wait(t.Context(), &first)
-		gs.release(&idle) // it has lost the guard, and must not pass it on
-		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
-		defer cancel()
-		gs.wait(ctx, &second)
-		g := gs.byRows[1]
-		if took := time.Since(began); took != guardLease+time.Millisecond || g.holder != &first || len(g.queue) > 0 {
-			t.Errorf("after %v the guard is %+v", took, g)
+func TestOnlyIdleTransactionLosesClaim(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &contest{t: t}
+		holder := c.begin().passes(readN, 1)
+		first, second, third := c.begin().waits(readN, 1), c.begin().waits(readN, 1), c.begin().waits(readN, 1)
+		await := func(p *player, want time.Duration) {
+			t.Helper()
+			began := time.Now()
+			c.wait(t.Context(), &p.claimant, began.Add(maxGuardWait))
+			if took := time.Since(began); took != want || p.isWaiting() {
+				t.Errorf("the wait took %v, want %v", took, want)
+			}
+		}
+		await(third, maxGuardWait)
+		third.passes(writeN, 1).commit()
+		holder.quiet = time.Now().Add(-guardLease / 5)
+		await(first, guardLease*4/5)
+		if holder.commit(); !second.isWaiting() {
+			t.Error("the end of a transaction has passed on a claim that it had lost")
 		}
 	})
 }
 
 func TestReadersOfCommonRowOverlap(t *testing.T) {
-	for change := range uint64(2) {
-		withGuards(t, func(t *testing.T, gs *guards, ask func(*reader, txn.Label, bool)) {
-			var r [2 * commonAfter]reader
-			for i := range r {
-				ask(&r[i], hotRow(1), i > 0)
+	for _, writes := range []bool{false, true} {
+		c := &contest{t: t}
+		c.teach(readN, writeN)
+		var players []*player
+		for i := range 2 * commonAfter {
+			players = append(players, c.begin().expect(readN, 1, i > 0))
+		}
+		for _, p := range players[:commonAfter] {
+			if writes {
+				p.passes(writeN, 1)
 			}
-			for i := range uint64(commonAfter + 1) {
-				gs.noteResult(&r[i], hotRow(1), i*change)
-				gs.release(&r[i])
+			p.commit()
+		}
+		if last := players[len(players)-1]; last.isWaiting() != writes {
+			t.Errorf("if the transactions write (%t), the last one waits: %t", writes, last.isWaiting())
+		}
+		if writes {
+			continue
+		}
+		writer := c.begin().passes(readN, 1).waits(writeN, 1)
+		for _, p := range players[commonAfter:] {
+			p.commit()
+		}
+		holder := c.begin().waits(readN, 1)
+		writer.commit()
+		c.begin().waits(readN, 1)
+		holder.commit()
+	}
+}
+
+// Whatever transactions claim, one of them can continue, and nothing remains after their end.
+func TestGuardsMakeProgress(t *testing.T) {
+	random := rand.New(rand.NewPCG(*guardSeed, 0))
+	texts := []string{
+		readN, writeN, "select * from pot where id = %d", "update pot set m = 1 where id = %d returning n",
+		"delete from pot where id = %d", "insert into pot values(%d)", "select m from pot where id = %d",
+	}
+	for range 50 {
+		c, players := &contest{t: t}, make([]*player, 2+random.IntN(8))
+		for i := range players {
+			players[i] = c.begin()
+		}
+		for range 400 {
+			var free []int
+			for i, p := range players {
+				if x := p.awaited.Load(); x == nil {
+					free = append(free, i)
+				} else if x.blocker(x.ahead()) == nil {
+					t.Fatal("a transaction waits for nobody")
+				} else if c.searches++; c.leadsTo(x, x.by) {
+					t.Fatal("a transaction waits for itself")
+				}
 			}
-			if passes := task.IsClosed(r[len(r)-1].ready); passes != (change == 0) {
-				t.Errorf("with changes of %d, the last waiter passes: %t", change, passes)
+			if len(free) == 0 {
+				t.Fatal("all transactions wait")
 			}
-			ask(new(reader), hotRow(1), change > 0)
-			ask(new(reader), hotRow(1), change > 0)
-			gs.noteConflict(hotRow(1))
-			ask(new(reader), hotRow(1), change > 0)
-			ask(new(reader), hotRow(1), true)
-		})
+			switch i, anyone := free[random.IntN(len(free))], random.IntN(len(players)); random.IntN(12) {
+			case 0, 1:
+				players[i].commit()
+				players[i] = c.begin()
+			case 2:
+				c.release(&players[anyone].claimant)
+				players[anyone] = c.begin()
+			default:
+				players[i].request(texts[random.IntN(len(texts))], random.IntN(4))
+			}
+		}
+		for _, p := range players {
+			c.release(&p.claimant)
+		}
+		for _, g := range c.byRows {
+			if len(g.held)+len(g.queue) > 0 || g.needless == 0 {
+				t.Fatalf("the guard %+v remains", g)
+			}
+		}
 	}
 }

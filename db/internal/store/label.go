@@ -22,22 +22,28 @@ const (
 
 var labelSeed = maphash.MakeSeed()
 
-// labelOf returns the label of a text that can have a guard, and otherwise the zero Label. Its Text ignores values. Its
+// label describes a text. table is the first one that it names.
+type label struct {
+	txn.Label
+	table uint64
+}
+
+// labelOf returns the label of a text that can have a guard, and otherwise the zero label. Its Text ignores values. Its
 // Rows consist of the first table, and of the values in conditions with the names before them. Those of an INSERT
 // consist of the table alone, and stand for its next id.
-func labelOf(s *sqlpb.Statement) (l txn.Label) {
+func labelOf(s *sqlpb.Statement) (l label) {
 	first := sqltext.First(s.Sql)
 	l.Inserts = first.Is("insert", "replace")
 	if !l.Inserts && !first.Is("select", "with", "update", "delete") {
-		return txn.Label{}
+		return label{}
 	}
 	var (
-		scanner       = sqltext.NewScanner(s.Sql)
-		arguments     = argumentFinder{statement: s, numbers: make(map[string]int)}
-		inCondition   = first.Is("with")
-		previous      sqltext.Token
-		table, column uint64
-		values        int
+		scanner     = sqltext.NewScanner(s.Sql)
+		arguments   = argumentFinder{statement: s, numbers: make(map[string]int)}
+		inCondition = first.Is("with")
+		previous    sqltext.Token
+		column      uint64
+		values      int
 	)
 	for range labelTokens {
 		t := scanner.Next()
@@ -59,15 +65,15 @@ func labelOf(s *sqlpb.Statement) (l txn.Label) {
 				inCondition = true
 			case t.Is("limit", "set", "returning"):
 				inCondition = false
-			case table == 0 && previous.Is("from", "update", "into"):
-				table = name
+			case l.table == 0 && previous.Is("from", "update", "into"):
+				l.table = name
 			case !t.Is("in", "is"):
 				column = name
 			}
 		}
 		previous = t
 	}
-	l.Rows = model.Mix(table, l.Rows)
+	l.Rows = model.Mix(l.table, l.Rows)
 	return l
 }
 

@@ -3,12 +3,11 @@ package store
 import (
 	"testing"
 
-	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-func labelWith(text string, args ...any) txn.Label {
+func labelWith(text string, args ...any) label {
 	for i, arg := range args {
 		if n, is := arg.(int); is {
 			args[i] = int64(n)
@@ -18,7 +17,7 @@ func labelWith(text string, args ...any) txn.Label {
 }
 
 func TestLabelsNameRows(t *testing.T) {
-	groups := [][]txn.Label{
+	groups := [][]label{
 		{
 			labelWith("select n from pot where id = 7"),
 			labelWith("SELECT *, 3 FROM `Pot` WHERE `Pot`.`id` = ? AND gone IS NULL ORDER BY id LIMIT ?", 7, 1),

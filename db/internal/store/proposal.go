@@ -175,7 +175,7 @@ func (st *Store) expectsCommits() bool {
 	active, recently := 0, time.Now().Add(-activeTime)
 	for _, open := range st.open.Range {
 		t := open.(*Tx)
-		if quiet, is := t.idleSince(); (!is || quiet.After(recently)) && t.reader.awaited.Load() == nil {
+		if quiet, is := t.idleSince(); (!is || quiet.After(recently)) && t.claimant.awaited.Load() == nil {
 			active++
 		}
 		if active > crowd {

@@ -38,7 +38,9 @@ func (st *Store) proposeChanges(
 		failed = st.awaitShare(ctx, &s)
 	}
 	if failed == nil {
+		release := st.claimForScript(ctx, c.GetScript().GetStatements())
 		leave, failed = st.enterWrite(ctx, &s)
+		release() // those that have waited for it now wait for the write lock
 	}
 	if failed == nil {
 		if failed = st.cluster.AwaitLongEntry(ctx); failed != nil { // one that does not hold the lock, such as a former leader's

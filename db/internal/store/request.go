@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
@@ -60,51 +59,20 @@ func (t *Tx) Prepare(ctx context.Context, check func(Preparer) *fault.Error) (ch
 func (t *Tx) Run(ctx context.Context, request Request, sink Sink) (failed *fault.Error) {
 	defer t.work()()
 	defer func() { t.isVoid = failed != nil && failed.Retry == sqlpb.Retry_RETRY_TRANSACTION }()
-	if failed := t.takeGuards(ctx, request); failed != nil {
-		return failed
-	}
+	labels := t.claimRows(ctx, request.Statements)
 	if failed := t.enter(ctx); failed != nil {
 		return failed
 	}
 	defer t.leave()
 	defer task.Extend(ctx, t.isWriting)()
-	failed = t.runTexts(ctx, request, sink)
+	failed = t.runTexts(ctx, request, labels, sink)
 	if failed != nil {
 		failed.Index = t.Seen() // the error, or the rows before it, may show new entries
 	}
 	return failed
 }
 
-// takeGuards lets a concurrent transaction wait for those with which a request would probably conflict, see guard.go.
-// It does not hold the write lock while it waits. A deadlock ends it.
-func (t *Tx) takeGuards(ctx context.Context, request Request) *fault.Error {
-	if t.body.KeepsLock() {
-		return nil
-	}
-	st, began := t.store, time.Now()
-	for _, statement := range request.Statements[:min(len(request.Statements), txn.MaxObserved)] {
-		mustWait, err := st.guards.request(&t.reader, labelOf(statement))
-		if err != nil {
-			t.leave()
-			t.Kill(err)
-			st.measured.Conflicts.Add(1)
-			return RolledBackError(t.Err())
-		}
-		if mustWait {
-			t.leave()
-			limit := t.guardWait
-			if deadline, has := ctx.Deadline(); has {
-				limit = min(limit, deadline.Sub(began)/2) // the rest is for the statements
-			}
-			waiting, cancel := context.WithDeadline(ctx, began.Add(limit))
-			st.guards.wait(waiting, &t.reader)
-			cancel()
-		}
-	}
-	return nil
-}
-
-func (t *Tx) runTexts(ctx context.Context, request Request, sink Sink) (failed *fault.Error) {
+func (t *Tx) runTexts(ctx context.Context, request Request, labels []txn.Label, sink Sink) (failed *fault.Error) {
 	if request.Atomic {
 		if err := t.body.Savepoint(ctx); err != nil {
 			return statementError(err)
@@ -115,8 +83,8 @@ func (t *Tx) runTexts(ctx context.Context, request Request, sink Sink) (failed *
 		text, args := statement.Sql, engine.NewArguments(statement)
 		isLast := !request.Atomic && i == len(request.Statements)-1
 		var label txn.Label
-		if !t.body.KeepsLock() {
-			label = labelOf(statement)
+		if i < len(labels) {
+			label = labels[i]
 		}
 		txn.SetRequest(t.body, txn.Request{Label: label, Provisional: request.Provisional})
 		for text != "" {
@@ -125,9 +93,6 @@ func (t *Tx) runTexts(ctx context.Context, request Request, sink Sink) (failed *
 			if failed != nil {
 				return fault.AtStatement(i, before, failed)
 			}
-		}
-		if result, ok := txn.ResultOf(t.body, label); ok && label != (txn.Label{}) {
-			t.store.guards.noteResult(&t.reader, label, result)
 		}
 	}
 	return nil

@@ -72,11 +72,12 @@ func (st *Store) Begin(ctx context.Context, term raft.Term, owner Owner, o Begin
 				return nil, failed
 			}
 		}
-		t.reader.name, t.guardWait = owner.ShownID, min(cmp.Or(o.LockTimeout, maxGuardWait), maxGuardWait)
+		t.claimant.name, t.claimant.idleSince = owner.ShownID, t.idleSince
+		t.guardWait = min(cmp.Or(o.LockTimeout, maxGuardWait), maxGuardWait)
 		end := st.BeginJob()
 		leave = func() {
 			end()
-			st.guards.release(&t.reader)
+			st.guards.release(&t.claimant)
 			st.beginLock.leave()
 		}
 	}
@@ -180,6 +181,9 @@ func (t *Tx) Commit(ctx context.Context, seq uint64) (raft.Index, *fault.Error) 
 		return 0, failed
 	}
 	defer t.noteContention()
+	if !t.isExclusive {
+		st.guards.noteCommit(&t.claimant)
+	}
 	if steps == nil { // disclose has confirmed all that it has read
 		return t.Seen(), nil
 	}

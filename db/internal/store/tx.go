@@ -45,8 +45,8 @@ type Tx struct {
 	term   raft.Term
 	// number counts the transactions of the node.
 	number uint64
-	// reader holds the guards of a concurrent transaction, and guardWait bounds the waits of a request for them.
-	reader    reader
+	// claimant has the claims of a concurrent transaction, and guardWait bounds the waits of a request for them.
+	claimant  claimant
 	guardWait time.Duration
 
 	// Only the session's goroutine uses the following fields.

@@ -170,6 +170,7 @@ func (t *Transaction) enter(h *Hold) error {
 
 // replaySteps executes the writes of the transaction again.
 func (t *Transaction) replaySteps(w *writer.Writer) error {
+	defer t.readSet.beginRepetition(w, len(t.steps))()
 	for _, step := range t.steps {
 		if err := w.Replay(step, t.keys.writes); err != nil {
 			return err
@@ -187,7 +188,7 @@ func (t *Transaction) review(h *Hold) {
 	if t.keepsLock {
 		h.speculation.lockedTime = t.time
 	}
-	if t.keepsLock && (t.basis == nil || t.Writes() || t.readSet.isLong()) { // IsCommitted will not compare reads
+	if t.keepsLock && (t.basis == nil || !t.mayCompareReads() || t.readSet.isLong()) { // IsCommitted does not need it
 		t.readSet.forget()
 	}
 }

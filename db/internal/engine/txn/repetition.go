@@ -20,12 +20,18 @@ import (
 // ErrConflict ends a concurrent transaction whose statements would have other results now.
 var ErrConflict = errors.New("another writer has changed what it has read")
 
-// Repeating takes quadratic time. Therefore a concurrent transaction keeps the lock after MaxObserved statements, and
-// after repeated work of maxRepeated. Each step of SQLite's virtual machine and each byte of a row counts 1, so this is
-// about 1 ms.
+// Others wait while a transaction repeats its statements. When one repetition costs them as much as a round trip under
+// the lock would, the transaction keeps the lock instead.
 const (
-	MaxObserved = 16
-	maxRepeated = 32 << 10
+	// maxRepeated is the work of such a repetition, about 1 ms. Each step of SQLite's virtual machine and each byte of
+	// a row counts 1, and each statement statementWork.
+	maxRepeated   = 32 << 10
+	statementWork = 256
+	// MaxObserved is the number of statements after which a transaction keeps the lock. It bounds the repetition at its
+	// commit.
+	MaxObserved = 512
+	// maxCompared is the largest number of reads that IsCommitted repeats. It may be called after each one.
+	maxCompared = 16
 )
 
 // readSet contains the statements of a transaction with the hashes of their results.
@@ -33,7 +39,7 @@ type readSet struct {
 	// isComplete reports whether statements contains all statements so far. Once it is false, none are added.
 	isComplete bool
 	statements []observed
-	// bytes is the size of the statements, and repeated the work of their repetitions.
+	// bytes is the size of the statements, and repeated the work of the last repetition.
 	bytes, repeated int
 	// origin is that of the first statement.
 	origin origin
@@ -47,9 +53,10 @@ type observed struct {
 	// isRead reports that the step is not a part of the entry.
 	isRead bool
 	result uint64
-	// own is like result, but does not depend on the last rowid of earlier statements.
-	own   uint64
-	label Label
+	label  Label
+	// trees are those of a write, and before contains the values of the session with which it has begun.
+	trees  trees
+	before model.SessionValues
 }
 
 // origin contains what must not change under a concurrent transaction, although its results may be the same: statements
@@ -70,6 +77,13 @@ func (h *readSet) add(r observed) {
 		h.statements = append(h.statements, r)
 		h.bytes += r.step.SizeVT()
 	}
+}
+
+// beginRepetition counts the work of repeating some statements, until end is called.
+func (h *readSet) beginRepetition(w *writer.Writer, statements int) (end func()) {
+	before := w.AllSteps()
+	h.repeated = statements * statementWork
+	return func() { h.repeated += w.AllSteps() - before }
 }
 
 // isLong reports whether repeating the statements takes too much time or memory.
@@ -126,9 +140,9 @@ func (h *resultHash) ofWrite(w *writer.Writer, o writer.StepOutcome, err error) 
 // validate executes the statements of the read set again, at no time before earliest. It returns ErrConflict if one has
 // another result. After any other error it is not known.
 func (t *Transaction) validate(w *writer.Writer, earliest int64) error {
-	h, keys, before := &t.readSet, t.keys, w.AllSteps()
+	h, keys := &t.readSet, t.keys
 	t.forgetEffort()
-	defer func() { h.repeated += w.AllSteps() - before }()
+	defer h.beginRepetition(w, len(h.statements))()
 	for _, r := range h.statements {
 		if r.step.GetStatement() == nil {
 			if err := w.Replay(r.step, keys.writes); err != nil {
@@ -179,11 +193,16 @@ func (t *Transaction) IsCommitted() bool {
 	if t.basis == nil {
 		return true
 	}
-	if !t.readSet.isComplete || t.Writes() {
+	if !t.mayCompareReads() {
 		return false
 	}
 	// An error means that the snapshot does not help.
 	return t.m.config.Reads.QuickSeveral(t.values, len(t.readSet.statements) > 1, t.compareReads) == nil
+}
+
+// mayCompareReads reports whether the read set consists of a few reads.
+func (t *Transaction) mayCompareReads() bool {
+	return t.readSet.isComplete && len(t.readSet.statements) <= maxCompared && !t.Writes()
 }
 
 // compareReads returns an error unless the reads of the read set are short, and have the same results on one snapshot.

@@ -1,7 +1,5 @@
 package txn
 
-import "slices"
-
 // Label identifies a text of a client, and the rows that it uses.
 type Label struct {
 	Text, Rows uint64
@@ -12,8 +10,8 @@ type Label struct {
 // Request describes the text from which the next statements of a transaction come.
 type Request struct {
 	Label Label
-	// Provisional permits results of writes that are not validated, see shortcut.go. The caller must then end the
-	// transaction with Finish, or call Validate, before its client may act on them.
+	// Provisional permits results that are not validated, see shortcut.go. The caller must then end the transaction
+	// with Finish, or call Validate, before its client may act on them.
 	Provisional bool
 }
 
@@ -22,12 +20,3 @@ func SetRequest(t *Transaction, r Request) { t.request = r }
 
 // Conflicting returns the label of the statement whose other result has ended the transaction, or the zero Label.
 func Conflicting(t *Transaction) Label { return t.readSet.conflicting }
-
-// ResultOf returns a hash of the result of the first statement with a label, if the transaction still has it.
-func ResultOf(t *Transaction, l Label) (hash uint64, ok bool) {
-	i := slices.IndexFunc(t.readSet.statements, func(o observed) bool { return o.label == l })
-	if i < 0 {
-		return 0, false
-	}
-	return t.readSet.statements[i].own, true
-}

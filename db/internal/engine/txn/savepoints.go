@@ -20,6 +20,8 @@ const ownSavepoint = model.InternalPrefix + "_request"
 type savepoints struct {
 	// request is that of the running request, or nil.
 	top, request *savepoint
+	// hasRolledBack reports that a step has undone others.
+	hasRolledBack bool
 }
 
 type savepoint struct {
@@ -34,6 +36,7 @@ func (s *savepoints) move(m sqltext.Savepoint) {
 		s.top = &savepoint{name, s.top}
 		return
 	}
+	s.hasRolledBack = s.hasRolledBack || m.Verb == sqltext.RollbackTo
 	for s.top != nil && s.top.name != name {
 		s.pop()
 	}
@@ -96,7 +99,7 @@ func (t *Transaction) moveOwn(w *writer.Writer, verb sqltext.SavepointVerb) erro
 }
 
 func (t *Transaction) recordSavepoint(m sqltext.Savepoint) {
-	t.record(savepointStep(m), 0, 0)
+	t.record(observed{step: savepointStep(m)})
 	t.savepoints.move(m)
 }
 

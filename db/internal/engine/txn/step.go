@@ -64,9 +64,6 @@ func (t *Transaction) run(
 		}
 		step = &commandpb.Step{Kind: &commandpb.Step_Statement{Statement: kept}, Time: t.time, Seed: o.Seed}
 	}
-	if !t.keepsLock {
-		t.trees.add(stmt)
-	}
 	if r.Columns != nil {
 		r.Rows = t.m.config.Reads.NewSpool(share.UserOf(ctx))
 	}
@@ -77,8 +74,7 @@ func (t *Transaction) run(
 		err = t.read(ctx, w, stmt, step, &r)
 	}
 	if err != nil && r.Rows != nil {
-		err = errors.Join(err, r.Rows.Close())
-		r.Rows = nil
+		err = errors.Join(err, r.closeRows())
 	}
 	return r, rest, err
 }
@@ -145,8 +141,7 @@ func (t *Transaction) read(
 	err := model.Drain(stmt, func() error { return t.keepRow(stmt, r, hash) })
 	// other errors tell nothing about the rows
 	if err == nil || model.SQLiteCode(err) != sqlite.CodeOK && model.Deterministic(err) {
-		result := hash.ofRead(err)
-		t.readSet.add(observed{step: step, isRead: true, result: result, own: result, label: t.request.Label})
+		t.readSet.add(observed{step: step, isRead: true, result: hash.ofRead(err), label: t.request.Label})
 	}
 	var fromSQLite *sqlite.Error
 	switch {
@@ -171,7 +166,11 @@ func (t *Transaction) write(w *writer.Writer, stmt *sqlite.Stmt, step *commandpb
 		return err
 	}
 	var storeErr error // an error of storing rows must not end a recorded statement
-	hash, rowID := t.newHash(), w.Conn.LastInsertRowID()
+	hash, o := t.newHash(), observed{step: step, label: t.request.Label}
+	if !t.keepsLock {
+		o.before = model.SessionValuesOf(w.Conn)
+		o.trees.used, o.trees.written = stmt.Trees()
+	}
 	t.beginWrite(step)
 	defer t.endWrite(w)
 	got, err := w.Step(stmt, func() error {
@@ -188,11 +187,8 @@ func (t *Transaction) write(w *writer.Writer, stmt *sqlite.Stmt, step *commandpb
 	}
 	step.Extended, step.RowsAffected, step.LastInsertId = int32(got.Extended), got.RowsAffected, got.LastInsertID
 	r.RowsAffected, r.LastInsertID = got.RowsAffected, got.LastInsertID
-	own := model.Mix(hash.ofRead(nil), uint64(got.RowsAffected))
-	if now := w.Conn.LastInsertRowID(); now != rowID {
-		own = model.Mix(own, uint64(now))
-	}
-	t.record(step, hash.ofWrite(w, got, err), own)
+	o.result = hash.ofWrite(w, got, err)
+	t.record(o)
 	if err == nil && storeErr != nil {
 		// SQLite cannot undo the statement alone, and its client must not commit changes whose rows it has lost.
 		return &writer.FatalError{Err: fmt.Errorf("keeping the rows of a write: %w", storeErr)}
@@ -214,9 +210,9 @@ func (t *Transaction) checkSize(step *commandpb.Step) error {
 	return nil
 }
 
-// record adds a step with the hashes of its result, see observed.
-func (t *Transaction) record(step *commandpb.Step, result, own uint64) {
-	t.readSet.add(observed{step: step, result: result, own: own, label: t.request.Label})
-	t.bytes += step.SizeVT() + stepOverhead
-	t.steps = append(t.steps, step)
+// record adds a step of the entry.
+func (t *Transaction) record(o observed) {
+	t.readSet.add(o)
+	t.bytes += o.step.SizeVT() + stepOverhead
+	t.steps = append(t.steps, o.step)
 }

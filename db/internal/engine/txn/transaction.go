@@ -73,9 +73,8 @@ type Transaction struct {
 	lockedTime int64
 	request    Request
 
-	// trees are those of the statements so far, and newest contains the values of the session after them. candidate is
-	// the text of the running statement if it may take a shortcut. isUnvalidated is the opposite of IsValidated.
-	trees         trees
+	// newest contains the values of the session after the statements so far. candidate is the text of the running
+	// statement if it may take a shortcut. isUnvalidated is the opposite of IsValidated.
 	newest        model.SessionValues
 	candidate     string
 	isUnvalidated bool
@@ -180,6 +179,9 @@ func (t *Transaction) Run(
 	}
 	err = t.withWriter(ctx, func(ctx context.Context, w *writer.Writer) error {
 		*args = given
+		if err := r.closeRows(); err != nil { // those of a shortcut that was not taken
+			return &writer.FatalError{Err: err}
+		}
 		t.time = max(t.time, o.UnixNano)
 		before := model.SessionValuesOf(w.Conn)
 		before.DeferForeignKeys = t.values.DeferForeignKeys // the client learns that this transaction has taken it
@@ -200,10 +202,19 @@ func (t *Transaction) Run(
 	t.candidate = ""
 	usage.AddScanned(ctx, scanned)
 	if err != nil && r.Rows != nil {
-		err = errors.Join(err, r.Rows.Close())
-		r.Rows = nil
+		err = errors.Join(err, r.closeRows())
 	}
 	return r, rest, err
+}
+
+// closeRows removes the rows of a result that its client does not get.
+func (r *StepResult) closeRows() error {
+	rows := r.Rows
+	if rows == nil {
+		return nil
+	}
+	r.Rows = nil
+	return rows.Close()
 }
 
 // Finish ends the transaction and returns its steps, which have no effect until they are applied as an entry. It

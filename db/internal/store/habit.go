@@ -1,0 +1,73 @@
+package store
+
+import "slices"
+
+// SQL for SQLite has no FOR UPDATE, so the leader infers it. If a transaction reads a column and later writes it, or
+// the other way round, the text of the earlier statement claims that column for both from then on. Otherwise two
+// transactions would both pass that statement, and then wait for each other. A text that no transaction has committed
+// yet claims all its columns for both.
+
+// habit is what the leader knows about a text. All fields are guarded by guards.mu.
+type habit struct {
+	table   uint64
+	inserts bool
+	access  access
+	// reused contains the columns of access with which a later statement of the same transaction has collided.
+	reused columns
+	// isKnown reports that a transaction with the text has committed, and hasConflicted that it has had a conflict.
+	isKnown, hasConflicted bool
+}
+
+// needs returns the access that a statement claims, and the columns that its transaction will probably reuse. ok is
+// false if it claims nothing.
+func (h *habit) needs() (a access, guess columns, ok bool) {
+	switch {
+	case h.inserts: // its guard stands for the next id, which only inserts without reserved ids compete for
+		return access{allColumns, allColumns}, nil, h.hasConflicted
+	case !h.isKnown && len(h.access.writes) == 0:
+		return h.access, h.access.reads, true
+	case !h.isKnown:
+		return h.access, h.access.writes, true
+	}
+	return h.access, h.reused, len(h.access.writes) > 0 || len(h.reused) > 0 || h.hasConflicted
+}
+
+// habits contains those of a database by the Text of their labels. The zero value is ready for use.
+type habits struct{ byText map[uint64]*habit }
+
+// of returns the habit of a text with a label.
+func (hs *habits) of(l label, text string) *habit {
+	h := hs.byText[l.Text]
+	if h == nil {
+		if hs.byText == nil || len(hs.byText) >= maxRemembered {
+			hs.byText = make(map[uint64]*habit)
+		}
+		h = &habit{table: l.table, inserts: l.Inserts, access: accessOf(text)}
+		hs.byText[l.Text] = h
+	}
+	return h
+}
+
+// history contains the habits of the texts that a transaction has executed, each once.
+type history []executed
+
+type executed struct {
+	habit *habit
+	// isReused reports that a later statement of this transaction has collided with the text.
+	isReused bool
+}
+
+// add learns from the next statement of the transaction.
+func (y *history) add(next *habit) {
+	for i, earlier := range *y {
+		if h := earlier.habit; h.table == next.table && !h.inserts && h != next && h.access.collides(next.access) {
+			h.reused, (*y)[i].isReused = h.reused.union(h.access.collisions(next.access)), true
+		}
+	}
+	if !slices.ContainsFunc(*y, func(e executed) bool { return e.habit == next }) {
+		*y = append(*y, executed{habit: next})
+	}
+}
+
+// hasReused reports whether a later statement has collided with a text.
+func (y history) hasReused(h *habit) bool { return slices.Contains(y, executed{h, true}) }
