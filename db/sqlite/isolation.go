@@ -31,7 +31,8 @@ type isolation struct {
 //
 // Virtual tables write buffered rows during internal statements, which have no authorizer and no limit. With
 // strict, these writes ignore foreign keys, so that they run no triggers, and a wrong foreign key to a
-// shadow table is not reported as corruption.
+// shadow table is not reported as corruption. Only with strict does a cached statement whose plan depends on its
+// arguments keep its program between runs.
 func (c *Conn) IsolateRuns(strict bool) {
 	if c.db == 0 || !c.lib.isNewest() {
 		return
@@ -103,7 +104,7 @@ func (s *Stmt) stepIsolated() int32 {
 		defer c.SetForeignKeys(c.ForeignKeys())
 		c.SetForeignKeys(false)
 	}
-	return c.lib.Step(c.tls, s.handle)
+	return s.stepPlanned()
 }
 
 // contentStatements are the positions in Fts5Storage.aStmt of the statements that read the content of a table.

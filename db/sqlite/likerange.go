@@ -70,8 +70,7 @@ func (s *Stmt) stepWithRanges() (row bool, err error) {
 	}
 	c.like.allowRanges(usable)
 	if usable || s.ranged {
-		const expired = 1 // of the bit fields, see HasJournal
-		*(c.lib.State + 1).of(s.handle) |= expired
+		s.expire()
 		s.ranged, s.cacheable = usable, false
 	}
 	return s.step()

@@ -86,7 +86,9 @@ func (c *Conn) cached(key cacheKey) (*Stmt, string, error) {
 	s, tail, err := c.prepare(key.sql, key.internal, lib.SQLITE_PREPARE_PERSISTENT)
 	if s != nil && len(key.sql) <= maxCachedSQL {
 		s.key, s.cacheable, s.tail = key, true, tail
-		if c.isolation.on {
+		if c.reusesPlans() {
+			s.managePlan()
+		} else if c.isolation.on {
 			// As after Release, Step then compiles it again if its plan may depend on the arguments.
 			c.lib.ClearBindings(c.tls, s.handle)
 		}
