@@ -16,19 +16,34 @@ type TxOptions struct {
 	Level Level
 	// Immediate selects [TxLockImmediate], Concurrent [TxLockConcurrent], and Exclusive [TxLockExclusive]. Concurrent
 	// excludes the others. Without them, Config.TxLock applies. Concurrent and Exclusive have no effect with ReadOnly.
+	// Immediate together with Exclusive is BEGIN EXCLUSIVE.
 	Immediate, Concurrent, Exclusive bool
 
-	// lazy is set, together with Exclusive, for TxLockLazy.
-	lazy bool
+	// lazy is set for TxLockLazy, and standIn for txLockStandIn, each together with Exclusive.
+	lazy, standIn bool
 }
 
 // withLock returns the options with a kind of transaction, unless they have one.
 func (o TxOptions) withLock(lock TxLock) TxOptions {
-	if !o.ReadOnly && !o.Immediate && !o.Concurrent && !o.Exclusive {
-		o.Immediate, o.Concurrent, o.lazy = lock == TxLockImmediate, lock == TxLockConcurrent, lock == TxLockLazy
-		o.Exclusive = lock == TxLockExclusive || o.lazy
+	if o.ReadOnly || o.Concurrent || o.Exclusive {
+		return o
 	}
+	if !o.Immediate {
+		o.Immediate, o.Concurrent = lock == TxLockImmediate, lock == TxLockConcurrent
+		o.lazy, o.standIn = lock == TxLockLazy, lock == txLockStandIn
+	}
+	o.Exclusive = lock == TxLockExclusive || lock == TxLockLazy || o.standIn
 	return o
+}
+
+// isAdaptable reports whether the setting sql.transactions=always-concurrent makes the transaction concurrent.
+func (o TxOptions) isAdaptable() bool { return !o.ReadOnly && (!o.Exclusive || o.standIn) }
+
+// noteBegun learns the setting of the database from the answer to a Begin.
+func (c *Conn) noteBegun(o *TxOptions, done *sqlpb.Done) {
+	if o.isAdaptable() {
+		c.connector.writers.adapts.Store(done.GetAdapted())
+	}
 }
 
 // BeginTransaction begins a transaction. All requests until Commit or Rollback are executed as a whole or not at all.
@@ -74,6 +89,7 @@ func (c *Conn) begin(ctx context.Context, o TxOptions) error {
 	if err != nil {
 		return err
 	}
+	c.noteBegun(&o, call.first.GetDone())
 	results.NextResult()
 	c.tx.readOnly, c.tx.snapshot, c.tx.unused = o.ReadOnly, results.Done().Index, &o
 	return results.Close()
@@ -84,7 +100,7 @@ func (c *Conn) beginFrame(ctx context.Context, id uint64, o *TxOptions) *sqlpb.C
 	begin := &sqlpb.Begin{Id: id, ReadOnly: o.ReadOnly, Immediate: o.Immediate, Level: levels[cmp.Or(o.Level, c.level)], MinIndex: c.Index(),
 		TimeoutMs: milliseconds(max(c.busyTimeout, c.connector.config.BusyTimeout)), MaxStalenessMs: milliseconds(c.connector.config.MaxStaleness), SessionValues: c.values,
 		Concurrent: o.Concurrent && !o.ReadOnly, Exclusive: o.Exclusive && !o.ReadOnly, Provisional: !o.ReadOnly,
-		LockTimeoutMs: milliseconds(c.busyTimeout)}
+		LockTimeoutMs: milliseconds(c.busyTimeout), Adaptable: o.isAdaptable()}
 	if c.queued > 0 {
 		begin.LockTimeoutMs = milliseconds(c.lockTimeout() - c.queued)
 	}

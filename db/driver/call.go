@@ -282,6 +282,7 @@ func (r *call) receive(frame *sqlpb.ServerFrame) (*sqlpb.ServerFrame, error) {
 				refused = failed
 				continue
 			}
+			r.conn.noteBegun(r.begin, frame.GetDone())
 			r.begin, r.within = nil, true
 			r.updateTransaction(frame.GetDone().GetTransaction(), nil)
 		case id > r.id:

@@ -38,7 +38,8 @@ func (c *Conn) control(ctx context.Context, r Request) (*Results, error) {
 	switch kind := sqltext.ParseControl(r.SQL); kind {
 	case sqltext.Begin, sqltext.BeginImmediate, sqltext.BeginConcurrent:
 		err = c.BeginTransaction(ctx, TxOptions{ReadOnly: r.ReadOnly, Level: r.Level,
-			Immediate: kind == sqltext.BeginImmediate, Concurrent: kind == sqltext.BeginConcurrent})
+			Immediate: kind == sqltext.BeginImmediate, Concurrent: kind == sqltext.BeginConcurrent,
+			Exclusive: isBeginExclusive(r.SQL)})
 	case sqltext.Commit:
 		err = c.Commit(ctx)
 	case sqltext.Rollback:
@@ -53,6 +54,11 @@ func (c *Conn) control(ctx context.Context, r Request) (*Results, error) {
 		return nil, err
 	}
 	return c.empty(), nil
+}
+
+func isBeginExclusive(statement string) bool {
+	s := sqltext.NewScanner(sqltext.Skip(statement))
+	return s.Take("begin") && s.Take("exclusive")
 }
 
 // empty returns the results of a statement that the driver has executed itself.

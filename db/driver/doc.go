@@ -78,7 +78,9 @@
 //
 // BEGIN CONCURRENT and [TxLockConcurrent] begin a transaction that holds the lock only during its statements, and that can
 // fail with [ErrConflict]. From the first write of any transaction on, its results are provisional until Commit or Rollback
-// has succeeded. With [TxLockLazy], a transaction takes the lock only at its first write.
+// has succeeded. With [TxLockLazy], a transaction takes the lock only at its first write. If the setting
+// sql.transactions of the database is always-concurrent, BEGIN and BEGIN IMMEDIATE are concurrent too, and only BEGIN
+// EXCLUSIVE, [TxLockExclusive] and [TxLockLazy] keep the lock.
 //
 // The driver returns [database/sql/driver.ErrBadConn] only for a Conn that was closed before, because database/sql
 // repeats the request after this error.

@@ -72,18 +72,23 @@ func (c *Conn) beginRecorded(ctx context.Context, o TxOptions) error {
 		j.awaitTurn(ctx, true)
 		return begin()
 	})
-	if err == nil {
+	if err == nil && j.keepsLock() {
 		// Only repeat may begin it again, because it checks the number.
 		j.immediate, c.tx.unused = c.connector.writers.immediates.Add(1), nil
 	}
 	return err
 }
 
-// awaitTurn waits for the other writers of the Connector before a request takes the write lock. A transaction of the
-// cluster's default kind does not wait, because it may be concurrent.
+// keepsLock reports whether the transaction is known to be exclusive. One of the cluster's default kind is not.
+func (j *journal) keepsLock() bool {
+	o := j.options
+	return !o.ReadOnly && (o.Exclusive || o.Immediate) && !(o.isAdaptable() && j.conn.connector.writers.adapts.Load())
+}
+
+// awaitTurn waits for the other writers of the Connector before a request takes the write lock for the transaction.
 func (j *journal) awaitTurn(ctx context.Context, writes bool) {
-	c, o := j.conn, j.options
-	if j.hasQueued || !c.connector.config.RepeatTransactions || o.ReadOnly || !o.Exclusive && !o.Immediate {
+	c := j.conn
+	if j.hasQueued || !c.connector.config.RepeatTransactions || !j.keepsLock() {
 		return
 	}
 	var timeout time.Duration
@@ -100,7 +105,9 @@ func (j *journal) rest() {
 		return
 	}
 	j.conn.journal, j.conn.queued = j, 0
-	if j.turn != nil {
+	if !j.keepsLock() { // it has taken its turn before the setting was known
+		j.turn.leave()
+	} else if j.turn != nil {
 		j.idle = time.AfterFunc(idleTurn, j.turn.leave)
 	}
 }
@@ -243,7 +250,7 @@ func (j *journal) repeat(ctx context.Context) error {
 	if err := j.beginAgain(ctx); err != nil {
 		return err
 	}
-	if j.options.Immediate {
+	if j.options.Immediate && j.keepsLock() {
 		// Programs use BEGIN IMMEDIATE as a mutex. If another one has begun meanwhile, only that may commit.
 		if j.immediate != j.conn.connector.writers.immediates.Load() {
 			return errDiffers

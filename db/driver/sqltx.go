@@ -46,6 +46,9 @@ func (c *Conn) BeginTx(ctx context.Context, opts driver.TxOptions) (driver.Tx, e
 		return nil, protocolError("%v", err)
 	}
 	o := TxOptions{ReadOnly: opts.ReadOnly, Level: levelOf(ctx)}
+	if ctx.Value(mustLockKey{}) != nil && !o.ReadOnly {
+		o.Immediate, o.Exclusive = true, true
+	}
 	var isolation Level
 	if sql.IsolationLevel(opts.Isolation) == sql.LevelLinearizable && o.Level != LevelStrong {
 		o.Level, isolation = LevelLinearizable, LevelLinearizable
@@ -69,7 +72,7 @@ const RunTxConflicts = 2
 // error. It never repeats a transaction whose outcome is unknown.
 //
 // If the rollback cannot confirm the results that f has seen, RunTx repeats f whatever its error was. After RunTxConflicts
-// errors that match [ErrConflict], it uses [TxLockImmediate].
+// errors that match [ErrConflict], it uses BEGIN EXCLUSIVE.
 func RunTx(ctx context.Context, db *sql.DB, opts *sql.TxOptions, f func(*sql.Tx) error) error {
 	pause, conflicts := 5*time.Millisecond, 0
 	for begun := time.Now(); ; {
@@ -79,7 +82,7 @@ func RunTx(ctx context.Context, db *sql.DB, opts *sql.TxOptions, f func(*sql.Tx)
 		}
 		if errors.Is(err, ErrConflict) && conflicts < RunTxConflicts && ctx.Err() == nil {
 			if conflicts++; conflicts == RunTxConflicts {
-				ctx = WithTxLock(ctx, TxLockImmediate)
+				ctx = context.WithValue(ctx, mustLockKey{}, true)
 			}
 			continue // the other writer has finished
 		}
@@ -118,6 +121,9 @@ func mayRunAgain(err error) bool {
 	}
 	return failed.Retry == RetryTransaction
 }
+
+// mustLockKey marks the context of an attempt of RunTx that must not have a conflict.
+type mustLockKey struct{}
 
 // txLockKey is the key of a TxLock in a context.
 type txLockKey struct{}

@@ -24,6 +24,9 @@ const idleTurn = 5 * time.Second
 type writerQueue struct {
 	// hasWritten is set after the first write. Until then the user may be one whose transactions take no lock.
 	hasWritten atomic.Bool
+	// adapts reports that sql.transactions was always-concurrent when the newest adaptable transaction began. Such
+	// transactions then take no turn, so that they overlap.
+	adapts atomic.Bool
 	// immediates counts the immediate transactions that have begun.
 	immediates atomic.Uint64
 

@@ -21,7 +21,7 @@ func (e *Engine) ChangedSettings() map[string]string {
 	return changed
 }
 
-// ConcurrentTransactions reports whether the setting sql.transactions is concurrent in this database.
+// ConcurrentTransactions reports whether the setting sql.transactions makes a plain BEGIN concurrent in this database.
 func (e *Engine) ConcurrentTransactions() bool {
 	return e.State().Limits.ConcurrentTransactions
 }

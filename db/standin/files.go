@@ -157,9 +157,10 @@ func connectorOf(dsn string) (*rsqld.Connector, error) {
 	return connector, nil
 }
 
-// defaults are the keys with which a database behaves like a file.
+// defaults are the keys with which a database behaves like a file. The txlock selects exclusive transactions, unless
+// the setting sql.transactions is always-concurrent.
 var defaults = map[string]string{
-	"level": "linearizable", "txlock": "exclusive", "foreign_keys": "off", "repeat_transactions": "true",
+	"level": "linearizable", "txlock": "standin", "foreign_keys": "off", "repeat_transactions": "true",
 }
 
 // configOf parses a data source name of rsqld with the defaults.

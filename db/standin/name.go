@@ -24,8 +24,8 @@ type Name struct {
 	// file is a path, or a data source name of rsqld.
 	file string
 	keys url.Values
-	// readOnly and immediate are the effects of the keys mode and _txlock.
-	readOnly, immediate bool
+	// readOnly is the effect of the key mode, and immediate and exclusive are those of _txlock.
+	readOnly, immediate, exclusive bool
 }
 
 // ParseName parses a name, and the keys that all drivers have. It refuses a database in memory. As in those drivers,
@@ -57,7 +57,7 @@ func ParseName(text string) (*Name, error) {
 		return nil, err
 	}
 	lock, err := n.Choice([]string{"deferred", "immediate", "exclusive"}, "_txlock")
-	n.immediate = lock == "immediate" || lock == "exclusive"
+	n.immediate, n.exclusive = lock == "immediate" || lock == "exclusive", lock == "exclusive"
 	return n, err
 }
 

@@ -22,7 +22,7 @@ func (c *Conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx
 		return nil, c.convert(ctx, err, 0)
 	}
 	o := rsqld.TxOptions{ReadOnly: options.ReadOnly || c.isReadOnly()}
-	o.Immediate = c.name.immediate && !o.ReadOnly
+	o.Immediate, o.Exclusive = c.name.immediate && !o.ReadOnly, c.name.exclusive
 	if err := c.session.BeginTransaction(ctx, o); err != nil {
 		return nil, c.convert(ctx, err, 0)
 	}

@@ -34,7 +34,7 @@ func TestSessionDefaults(t *testing.T) {
 	o.must("database create shop")
 	expect("shop", false)
 	o.fails("set sql.transactions.shop=on", 1, "exclusive")
-	o.must("set sql.foreign_keys.shop=off sql.long_jobs.shop=off sql.transactions.shop=concurrent " +
+	o.must("set sql.foreign_keys.shop=off sql.long_jobs.shop=off sql.transactions.shop=always-concurrent " +
 		"sql.recursive_triggers.shop=on sql.like_blobs.shop=on sql.quoted_strings.shop=off")
 	expect("shop", true)
 	expect("default", false)
@@ -42,7 +42,7 @@ func TestSessionDefaults(t *testing.T) {
 	o.must("database create fork --from shop")
 	expect("fork", true)
 	status, _ := o.must("sql -c .status")
-	mustContain(t, status, append(engine.SettingsOf("fork"), "fork|concurrent")...)
+	mustContain(t, status, append(engine.SettingsOf("fork"), "fork|always-concurrent")...)
 	o.must("database drop fork --yes")
 	o.must("database create fork")
 	expect("fork", false)

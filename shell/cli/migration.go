@@ -53,7 +53,7 @@ func beginOf(body string) string {
 	case len(statements) == 1 && (!writes || sqltext.First(statements[0]).Is("vacuum")):
 		return ""
 	case writes:
-		return "BEGIN IMMEDIATE"
+		return "BEGIN EXCLUSIVE"
 	}
 	return "BEGIN"
 }

@@ -35,7 +35,9 @@ var clusterSettings = withOverrides([]clusterSetting{
 	{"sql.like_blobs", "off", "on, off", "whether LIKE and GLOB read a blob as text"},
 	{"sql.quoted_strings", "on", "on, off", "whether an unknown name in double quotes is a text instead of an error"},
 	{"sql.long_jobs", "on", "on, off", "whether bound users may run migrations and checks without a time limit"},
-	{engine.SettingTransactions, "exclusive", "exclusive, concurrent", "the kind of transaction that a plain BEGIN begins"},
+	{engine.SettingTransactions, "exclusive", "exclusive, concurrent, always-concurrent",
+		"the kind of transaction that a plain BEGIN begins; always-concurrent also applies to BEGIN IMMEDIATE and " +
+			"to the drop-in replacements, and makes results provisional at the level linearizable"},
 	{engine.SettingTransactionTime, "node", "node, 100ms or more",
 		"how long a write may hold the write lock if other writers wait; node uses --transaction-time"},
 	{engine.SettingReaderTimeout, "node", "node, 100ms or more",

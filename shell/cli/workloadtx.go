@@ -74,17 +74,17 @@ func (b *benchmark) deposit() []driver.Request {
 // the results show them.
 func (w *worker) transact(ctx context.Context, lock driver.TxLock, statements []driver.Request) error {
 	for range driver.RunTxConflicts {
-		if err := w.attempt(ctx, lock, statements); !errors.Is(err, driver.ErrConflict) {
+		if err := w.attempt(ctx, beginTexts[lock], statements); !errors.Is(err, driver.ErrConflict) {
 			return err
 		}
 		w.conflicts++
 	}
-	return w.attempt(ctx, driver.TxLockImmediate, statements)
+	return w.attempt(ctx, "BEGIN EXCLUSIVE", statements)
 }
 
 // attempt rolls back the transaction after an error.
-func (w *worker) attempt(ctx context.Context, lock driver.TxLock, statements []driver.Request) error {
-	err := execute(ctx, w.client, driver.Request{SQL: beginTexts[lock]})
+func (w *worker) attempt(ctx context.Context, begin string, statements []driver.Request) error {
+	err := execute(ctx, w.client, driver.Request{SQL: begin})
 	for i := 0; i < len(statements) && err == nil; i++ {
 		err = execute(ctx, w.client, statements[i])
 	}

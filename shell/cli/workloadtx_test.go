@@ -22,7 +22,7 @@ func TestBenchConflicts(t *testing.T) {
 			rows, err := quick(ctx, request)
 			if strings.HasPrefix(request.SQL, "BEGIN") {
 				begin = request.SQL
-			} else if request.SQL == "COMMIT" && begin != "BEGIN IMMEDIATE" {
+			} else if request.SQL == "COMMIT" && begin != "BEGIN EXCLUSIVE" {
 				err = &driver.Error{Class: driver.ClassBusy, Code: 5, ExtendedCode: 517}
 			}
 			return rows, err

@@ -122,6 +122,10 @@ func (s *Shell) executeOrLoad(ctx context.Context, name string, statement Statem
 		r.load, err = newStaging(s, r)
 		return s.failLoad(statement, err)
 	}
+	if r.held != nil && sqltext.ParseControl(statement.Text) == sqltext.BeginImmediate { // a migration
+		r.held = append(r.held, statement)
+		return s.release(ctx, statement)
+	}
 	return s.releaseAndRun(ctx, statement)
 }
 
@@ -269,7 +273,7 @@ func (s *Shell) release(ctx context.Context, next Statement) (err error) {
 
 // beginMigration takes the write lock, because a script cannot be repeated after a conflict, which sql.transactions may permit.
 func (s *Shell) beginMigration(ctx context.Context) error {
-	err := s.send(ctx, "BEGIN IMMEDIATE")
+	err := s.send(ctx, "BEGIN EXCLUSIVE")
 	if errors.Is(err, driver.ErrDenied) { // the user only reads
 		return s.send(ctx, "BEGIN")
 	}

@@ -204,14 +204,14 @@ func FuzzDumpForm(f *testing.F) {
 func TestMigrationTakesLock(t *testing.T) {
 	open, none := driver.TxOpen, driver.TxNone
 	for class, want := range map[driver.Class]string{
-		"":                 "PRAGMA|BEGIN IMMEDIATE|UPDATE|COMMIT",
-		driver.ClassDenied: "PRAGMA|BEGIN IMMEDIATE|BEGIN|UPDATE|COMMIT",
-		driver.ClassBusy:   "PRAGMA|BEGIN IMMEDIATE",
+		"":                 "PRAGMA|BEGIN EXCLUSIVE|UPDATE|COMMIT",
+		driver.ClassDenied: "PRAGMA|BEGIN EXCLUSIVE|BEGIN|UPDATE|COMMIT",
+		driver.ClassBusy:   "PRAGMA|BEGIN EXCLUSIVE",
 	} {
 		f := newFake()
 		f.prefix[""], f.answers["BEGIN"], f.answers["COMMIT"] = &answer{}, &answer{transaction: &open}, &answer{transaction: &none}
-		if f.answers["BEGIN IMMEDIATE"] = f.answers["BEGIN"]; class != "" {
-			f.answers["BEGIN IMMEDIATE"] = &answer{err: &driver.Error{Class: class, Message: "refused"}}
+		if f.answers["BEGIN EXCLUSIVE"] = f.answers["BEGIN"]; class != "" {
+			f.answers["BEGIN EXCLUSIVE"] = &answer{err: &driver.Error{Class: class, Message: "refused"}}
 		}
 		var sent []string
 		f.onExecute = func(_ context.Context, r driver.Request) error {
@@ -222,9 +222,13 @@ func TestMigrationTakesLock(t *testing.T) {
 			return nil
 		}
 		shell := newShell(t, Options{Client: f, Stdout: io.Discard, Stderr: io.Discard, KeepGoing: true})
-		err := shell.Script(t.Context(), "", strings.NewReader(frame("UPDATE old SET label = 1;")))
-		if got := strings.Join(sent, "|"); got != want || (err != nil) != (class == driver.ClassBusy) {
-			t.Errorf("after %q it sends %s, %v; want %s", class, got, err, want)
+		for _, begin := range []string{"BEGIN", "BEGIN IMMEDIATE"} {
+			sent = nil
+			script := "PRAGMA foreign_keys=OFF;\n" + begin + ";\nUPDATE old SET label = 1;\nCOMMIT;\n"
+			err := shell.Script(t.Context(), "", strings.NewReader(script))
+			if got := strings.Join(sent, "|"); got != want || (err != nil) != (class == driver.ClassBusy) {
+				t.Errorf("%s: after %q it sends %s, %v; want %s", begin, class, got, err, want)
+			}
 		}
 	}
 }

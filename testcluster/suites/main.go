@@ -56,6 +56,8 @@ type suite struct {
 	module, keys string
 	// still keeps the leader, for a tool that does not repeat a transaction whose leader was lost.
 	still bool
+	// transactions is the value of sql.transactions, or empty for its default.
+	transactions string
 }
 
 var suites = []suite{
@@ -65,6 +67,9 @@ var suites = []suite{
 	{name: "gorm-concurrent", args: []string{"."}, module: "gorm", keys: "&txlock=concurrent"},
 	{name: "migrate", args: []string{"."}},
 	{name: "goose", args: []string{"."}},
+	{name: "gorm-always", args: []string{"."}, module: "gorm", transactions: "always-concurrent"},
+	{name: "migrate-always", args: []string{"."}, module: "migrate", transactions: "always-concurrent"},
+	{name: "goose-always", args: []string{"."}, module: "goose", transactions: "always-concurrent"},
 	// Its database files are a single database here, in which a table with AUTOINCREMENT has existed, and the error
 	// messages are those of rsqld.
 	{name: "goosetests", args: []string{"-parallel=1", "-run=^(TestProvider|TestEmbed|TestGlobals|TestMigrat)",
@@ -112,6 +117,9 @@ func (s *suite) alone(ctx context.Context) (o outcome, moves int, err error) {
 		}
 		defer func() { err = errors.Join(err, cluster.Close()) }()
 		clusters = append(clusters, cluster)
+		if err := s.configure(ctx, cluster); err != nil {
+			return o, 0, err
+		}
 		if s.still {
 			continue
 		}
@@ -130,6 +138,19 @@ func (s *suite) alone(ctx context.Context) (o outcome, moves int, err error) {
 	}
 	o, err = s.run(ctx, clusters, environment...)
 	return o, moves, err
+}
+
+// configure gives a new cluster the settings of the suite.
+func (s *suite) configure(ctx context.Context, c *testcluster.Cluster) error {
+	conn, err := c.Node(1).Connector().Open(ctx)
+	if err != nil {
+		return err
+	}
+	results, err := conn.Control(ctx, "set", "sql.transactions="+s.transactions)
+	if err == nil {
+		err = results.Close()
+	}
+	return errors.Join(err, conn.Close())
 }
 
 // dsn returns the data source name of all nodes.

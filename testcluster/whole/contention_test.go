@@ -267,7 +267,7 @@ func TestAdviceOnWaits(t *testing.T) {
 		survey, err := control.New(admin.conn.Control).Survey(c.Context())
 		c.must(err)
 		advice := fmt.Sprint(survey.Nodes[c.Leader().number-1].Advice)
-		if !strings.Contains(advice, "txlock=concurrent") || !survey.Well {
+		if !strings.Contains(advice, "`rsqld set sql.transactions.default=always-concurrent`") || !survey.Well {
 			c.Errorf("got the advice %s and the warnings %v", advice, survey.Warnings)
 		}
 	})

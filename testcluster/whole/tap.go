@@ -53,7 +53,7 @@ func (t *Tap) Break() {
 	conn.Close()
 }
 
-// Age makes the client's driver refuse provisional results, like the drivers of earlier releases.
+// Age makes the client's driver refuse provisional results and always-concurrent, like those of earlier releases.
 func (t *Tap) Age() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -65,7 +65,7 @@ func (t *Tap) rewrite(frame *sqlpb.ClientFrame) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if begin := frame.GetBegin(); t.old && begin != nil {
-		begin.Provisional = false
+		begin.Provisional, begin.Adaptable = false, false
 	}
 }
 

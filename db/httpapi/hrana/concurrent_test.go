@@ -6,6 +6,9 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/rsqld/rsqld/db/httpapi/hrana"
 )
 
 // A concurrent transaction at any node lets others write. Its conflict has SQLite's code, at a statement and at COMMIT.
@@ -71,5 +74,35 @@ func TestRequestsAfterFailedCommit(t *testing.T) {
 		s.expectRows(t, 1, 1)
 		send(send(send(failCommit(), "begin concurrent", ok), "insert into t values(1)", ok), "commit", ok)
 		s.expectRows(t, 1, 3)
+	})
+}
+
+// Under always-concurrent, the transactions of transaction("write") and of the console overlap. Their results are
+// provisional, so ROLLBACK fails after their loss.
+func TestAlwaysConcurrent(t *testing.T) {
+	withServers(t, 2, func(t *testing.T, s *servers) {
+		if _, err := s.cluster.Leader().Control("set", "sql.transactions.default=always-concurrent"); err != nil {
+			t.Fatal(err)
+		}
+		s.alone(t, 2, "create table t(a)")
+		var clients []*lifelong
+		for node := 1; node <= 2; node++ {
+			c := &lifelong{t: t, servers: s, node: node, form: "execute"}
+			c.send("BEGIN IMMEDIATE", "")
+			c.send("insert into t values(1)", "")
+			clients = append(clients, c)
+		}
+		token := ""
+		for _, sql := range []string{"begin immediate", "insert into t values(1)"} {
+			token = s.interact(t, 1, token, sql).field(t, batonField)
+		}
+		clients[1].send("commit", "")
+		s.interact(t, 1, token, "commit").expect(t, http.StatusOK, `"transaction":"none"`)
+		clients[0].send("commit", "")
+		s.expectRows(t, 1, 3)
+
+		lost := &lifelong{t: t, servers: s, node: 1, form: "execute", token: tokenOf(t, s.pipeline(t, 1, beginBody))}
+		time.Sleep(2 * hrana.DefaultStreamIdle)
+		lost.send("rollback", wasLost)
 	})
 }

@@ -64,7 +64,7 @@ func (r *run) execute(ctx context.Context) error {
 		if s.condition != nil && !s.condition.holds(r.outcomes, r.autocommit()) {
 			continue
 		}
-		answered, err := r.answerLost(i)
+		answered, err := r.answerLost(ctx, i)
 		if err != nil {
 			return err
 		}

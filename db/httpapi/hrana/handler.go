@@ -147,7 +147,7 @@ func (h *handler) streamOf(w http.ResponseWriter, r *http.Request, body content,
 	if s == nil {
 		return nil, failed
 	}
-	s.expanded, s.provisional = expanded, level != driver.LevelLinearizable && level != driver.LevelStrong
+	s.expanded, s.level = expanded, level
 	if hasState {
 		s.continued, s.loss = true, loss
 		if failed = restore(s.conn, state); failed != nil {

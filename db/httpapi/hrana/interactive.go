@@ -91,8 +91,9 @@ func (b *sessionBody) execute(c *cursor) error {
 	s := c.stream
 	steps := s.steps(&batch{Steps: []step{{Stmt: b.Stmt}}})
 	sql := steps[0].sql
-	if c.readsFrom = 1; b.Lost {
-		s.loss, s.provisional = lossUnreported, false // only ROLLBACK and COMMIT end it
+	c.readsFrom, s.knowsLoss = 1, b.Lost
+	if b.Lost {
+		s.loss = lossUnreported // only ROLLBACK and COMMIT end it
 	} else if sqltext.IsSelect(sql) || b.ReadOnly && sqltext.First(sql).Is("with") {
 		if err := announceRead(c); err != nil {
 			return err

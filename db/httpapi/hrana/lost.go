@@ -1,7 +1,12 @@
 package hrana
 
 import (
+	"cmp"
+	"context"
+
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
@@ -31,7 +36,7 @@ func (s *stream) inTransaction() bool {
 }
 
 // answerLost answers a step that belongs to a lost transaction. Other steps are left to the caller.
-func (r *run) answerLost(i int) (answered bool, err error) {
+func (r *run) answerLost(ctx context.Context, i int) (answered bool, err error) {
 	s, sql := r.stream, r.steps[i].sql
 	if s.loss == noLoss || s.lone != nil && s.lone.done { // a repeated COMMIT has the result of the first
 		return false, nil
@@ -41,7 +46,7 @@ func (r *run) answerLost(i int) (answered bool, err error) {
 		control = sqltext.ParseControl(sql)
 	}
 	switch {
-	case control == sqltext.Rollback && s.loss == lossUnreported && s.provisional:
+	case control == sqltext.Rollback && s.loss == lossUnreported && s.hadProvisionalResults(ctx):
 		s.loss = noLoss // its success would confirm what the transaction has read
 	case control == sqltext.Rollback:
 		s.loss = noLoss
@@ -57,6 +62,19 @@ func (r *run) answerLost(i int) (answered bool, err error) {
 		s.loss = lossReported
 	}
 	return true, r.fail(i, s.lossFailure())
+}
+
+// hadProvisionalResults reports whether only the end of the lost transaction could have confirmed its results.
+func (s *stream) hadProvisionalResults(ctx context.Context) bool {
+	switch {
+	case s.knowsLoss, s.level == driver.LevelStrong:
+		return false
+	case s.level != driver.LevelLinearizable:
+		return true
+	}
+	status, err := control.New(s.conn.Control).Status(ctx)
+	const key = "setting." + model.SettingTransactions
+	return err != nil || cmp.Or(status[key+"."+status["database"]], status[key]) == model.AlwaysConcurrent
 }
 
 // lossFailure returns the error of a statement in a lost transaction. Its code is one for which programs retry.

@@ -57,8 +57,10 @@ type stream struct {
 	// begun reports that BEGIN has begun the open transaction, and readOnly that it cannot write.
 	begun, readOnly bool
 	loss            loss
-	// provisional reports that, at the level of the request, only the end of a transaction confirms its results.
-	provisional bool
+	// knowsLoss reports that the client itself has told of the loss.
+	knowsLoss bool
+	// level is that of the request.
+	level driver.Level
 	// lost is the commit of another stream whose result a repeated request needs, or nil.
 	lost *driver.CommitID
 	// lone is the commit of the last request if it did nothing else. Otherwise it is nil.

@@ -110,6 +110,9 @@ type Session struct {
 	tx        transaction
 	deferred  *sqlpb.Begin
 	heldBytes int
+	// isAdapted reports that sql.transactions=always-concurrent applies to the newest transaction. The same goroutine
+	// uses it.
+	isAdapted bool
 	// heavy reports whether the session's newest write was heavy. The next one is then tried first, because programs often
 	// repeat a statement with other values. Only the goroutine that executes the requests uses it.
 	heavy bool

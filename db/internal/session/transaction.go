@@ -56,7 +56,9 @@ func (s *Session) beginTransaction(ctx context.Context, b *sqlpb.Begin) *sqlpb.S
 	if failed != nil {
 		return s.ErrorFrame(b.Id, failed)
 	}
-	return s.doneTransaction(b.Id, index)
+	frame := s.doneTransaction(b.Id, index)
+	frame.GetDone().Adapted = s.isAdapted
+	return frame
 }
 
 // doneTransaction returns the last frame of a successful Begin, Commit or Rollback.
@@ -90,6 +92,7 @@ func (s *Session) enterTransaction(ctx context.Context, b *sqlpb.Begin) (index r
 	if failed := checkLevel(b.Level); failed != nil {
 		return 0, failed
 	}
+	s.chooseKind(b)
 	switch {
 	case b.ReadOnly:
 		return s.pinSnapshot(ctx, b)
@@ -103,6 +106,17 @@ func (s *Session) enterTransaction(ctx context.Context, b *sqlpb.Begin) (index r
 	s.deferred = b
 	s.setTransacting(true)
 	return s.server.replica.Applied(), nil
+}
+
+// chooseKind applies the setting sql.transactions to a Begin. Only the node of the client does so: the Begin of a relay
+// is immediate and not adaptable.
+func (s *Session) chooseKind(b *sqlpb.Begin) {
+	settings := &s.engine.State().Limits
+	s.isAdapted = b.Adaptable && settings.AlwaysConcurrent
+	if s.isAdapted {
+		b.Immediate, b.Exclusive = false, false
+	}
+	b.Concurrent = b.Concurrent || settings.ConcurrentTransactions && !b.Immediate && !b.Exclusive
 }
 
 // takeLock takes the write lock of the database for a read-write transaction, and begins it on the leader.
@@ -264,13 +278,15 @@ func (s *Session) commitAtLeader(
 // may not write.
 func (e *execution) transact(ctx context.Context) *fault.Error {
 	s := e.session
+	if s.isAdapted && e.level == sqlpb.Level_LEVEL_LINEARIZABLE {
+		e.level = sqlpb.Level_LEVEL_SESSION // in a transaction, they differ only in provisional results
+	}
 	if s.deferred != nil {
 		enter := s.takeLock
 		if s.Role() < identity.RoleWrite {
 			enter = s.pinSnapshot
 		}
 		b := s.deferred
-		b.Concurrent = b.Concurrent || !b.Exclusive && e.session.engine.ConcurrentTransactions()
 		b.WritesFirst = b.Provisional && acceptsProvisional(e.level) && changesRows(e.request.Statements[0].Sql)
 		if _, failed := enter(ctx, b); failed != nil {
 			if failed.Class == sqlpb.Class_CLASS_SESSION {

@@ -30,7 +30,7 @@ type contention struct {
 }
 
 // add counts a transaction. It returns advice that is due for the log, or an empty text.
-func (c *contention) add(database string, waited, total time.Duration) (due string) {
+func (c *contention) add(database string, isAlwaysConcurrent bool, waited, total time.Duration) (due string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
@@ -39,8 +39,7 @@ func (c *contention) add(database string, waited, total time.Duration) (due stri
 		// A few long waits, such as those for a migration, say nothing about the kind of the transactions.
 		if c.count >= leastJudged && 2*c.waited > c.total && 2*c.delayed > c.count && age < adviceTime {
 			c.advice = fmt.Sprintf("exclusive transactions in the database %s spend %d %% of their time waiting for "+
-				"the write lock: with txlock=concurrent (BEGIN CONCURRENT) they overlap, but the application must "+
-				"retry conflicts", database, 100*c.waited/c.total)
+				"the write lock: %s", database, 100*c.waited/c.total, contentionRemedy(database, isAlwaysConcurrent))
 		}
 		if c.advice != "" && now.Sub(c.logged) >= adviceInterval {
 			due, c.logged = c.advice, now
@@ -52,6 +51,16 @@ func (c *contention) add(database string, waited, total time.Duration) (due stri
 		c.delayed++
 	}
 	return due
+}
+
+// contentionRemedy returns how the transactions of a database can overlap.
+func contentionRemedy(database string, isAlwaysConcurrent bool) string {
+	if isAlwaysConcurrent {
+		return "sql.transactions does not apply to BEGIN EXCLUSIVE, txlock=exclusive or lazy, retries of RunTx, " +
+			"and drivers before 0.5.0 that ask for the lock"
+	}
+	return "with txlock=concurrent (BEGIN CONCURRENT), or after `rsqld set sql.transactions." + database +
+		"=always-concurrent`, they overlap, but the application must retry conflicts"
 }
 
 // current returns the recent advice, or an empty text.
@@ -70,7 +79,8 @@ func (t *Tx) noteContention() {
 		return
 	}
 	st := t.store
-	if advice := st.contention.add(t.owner.Database().Name, t.queued, time.Since(t.holder.begun)); advice != "" {
+	name, isAlwaysConcurrent := t.owner.Database().Name, st.engine.State().Limits.AlwaysConcurrent
+	if advice := st.contention.add(name, isAlwaysConcurrent, t.queued, time.Since(t.holder.begun)); advice != "" {
 		st.log.Info("transactions wait for each other", "node", st.self.Node, "advice", advice)
 	}
 }

@@ -28,7 +28,7 @@ func TestContention(t *testing.T) {
 				if i%test.every == 0 {
 					waited = test.waited
 				}
-				if c.add("shop", waited, waited+work) != "" {
+				if c.add("shop", false, waited, waited+work) != "" {
 					logged++
 				}
 				time.Sleep(contentionPeriod / time.Duration(test.count))

@@ -19,13 +19,6 @@ const (
 	module = "github.com/rsqld/rsqld"
 )
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // run runs a command with further variables, and returns its standard output.
 func run(t *testing.T, dir string, environment []string, words ...string) string {
 	t.Helper()

@@ -1279,6 +1279,9 @@ type Begin struct {
 	Exclusive   bool `protobuf:"varint,12,opt,name=exclusive,proto3" json:"exclusive,omitempty"`                        // the setting sql.transactions does not make the transaction concurrent
 	// lock_timeout_ms bounds only the wait for other writers, while timeout_ms also includes an election. Zero: no further limit.
 	LockTimeoutMs uint32 `protobuf:"varint,13,opt,name=lock_timeout_ms,json=lockTimeoutMs,proto3" json:"lock_timeout_ms,omitempty"`
+	// adaptable lets the setting sql.transactions=always-concurrent override immediate and exclusive: the transaction is
+	// then concurrent, and provisional also applies at the level linearizable. Relays do not set it.
+	Adaptable     bool `protobuf:"varint,14,opt,name=adaptable,proto3" json:"adaptable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1402,6 +1405,13 @@ func (x *Begin) GetLockTimeoutMs() uint32 {
 		return x.LockTimeoutMs
 	}
 	return 0
+}
+
+func (x *Begin) GetAdaptable() bool {
+	if x != nil {
+		return x.Adaptable
+	}
+	return false
 }
 
 // Commit ends the session's transaction. Done reports that it is committed. A repeated Commit with the same seq, to any
@@ -1994,6 +2004,7 @@ type Done struct {
 	Wrote         bool                   `protobuf:"varint,6,opt,name=wrote,proto3" json:"wrote,omitempty"`                                           // the statement was a write
 	Transaction   Transaction            `protobuf:"varint,7,opt,name=transaction,proto3,enum=rsqld.sql.v1.Transaction" json:"transaction,omitempty"` // after this statement
 	SessionValues *SessionValues         `protobuf:"bytes,8,opt,name=session_values,json=sessionValues,proto3" json:"session_values,omitempty"`       // after this statement; missing: those of the request
+	Adapted       bool                   `protobuf:"varint,9,opt,name=adapted,proto3" json:"adapted,omitempty"`                                       // answers an adaptable Begin: sql.transactions is always-concurrent
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2082,6 +2093,13 @@ func (x *Done) GetSessionValues() *SessionValues {
 		return x.SessionValues
 	}
 	return nil
+}
+
+func (x *Done) GetAdapted() bool {
+	if x != nil {
+		return x.Adapted
+	}
+	return false
 }
 
 type Error struct {
@@ -2373,7 +2391,7 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x0esession_values\x18\f \x01(\v2\x1b.rsqld.sql.v1.SessionValuesR\rsessionValues\x12\x14\n" +
 	"\x05heavy\x18\r \x01(\bR\x05heavy\x12\x10\n" +
 	"\x03key\x18\x0e \x01(\tR\x03key\x12\"\n" +
-	"\facknowledged\x18\x0f \x01(\bR\facknowledged\"\xd2\x03\n" +
+	"\facknowledged\x18\x0f \x01(\bR\facknowledged\"\xf0\x03\n" +
 	"\x05Begin\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tread_only\x18\x02 \x01(\bR\breadOnly\x12)\n" +
@@ -2391,7 +2409,8 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	" \x01(\bR\vprovisional\x12!\n" +
 	"\fwrites_first\x18\v \x01(\bR\vwritesFirst\x12\x1c\n" +
 	"\texclusive\x18\f \x01(\bR\texclusive\x12&\n" +
-	"\x0flock_timeout_ms\x18\r \x01(\rR\rlockTimeoutMs\"I\n" +
+	"\x0flock_timeout_ms\x18\r \x01(\rR\rlockTimeoutMs\x12\x1c\n" +
+	"\tadaptable\x18\x0e \x01(\bR\tadaptable\"I\n" +
 	"\x06Commit\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x1d\n" +
@@ -2430,7 +2449,7 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x04Rows\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x16\n" +
-	"\x06packed\x18\x03 \x01(\fR\x06packed\"\xa2\x02\n" +
+	"\x06packed\x18\x03 \x01(\fR\x06packed\"\xbc\x02\n" +
 	"\x04Done\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12#\n" +
 	"\rrows_affected\x18\x02 \x01(\x03R\frowsAffected\x12$\n" +
@@ -2439,7 +2458,8 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x04more\x18\x05 \x01(\bR\x04more\x12\x14\n" +
 	"\x05wrote\x18\x06 \x01(\bR\x05wrote\x12;\n" +
 	"\vtransaction\x18\a \x01(\x0e2\x19.rsqld.sql.v1.TransactionR\vtransaction\x12B\n" +
-	"\x0esession_values\x18\b \x01(\v2\x1b.rsqld.sql.v1.SessionValuesR\rsessionValues\"\xcd\x03\n" +
+	"\x0esession_values\x18\b \x01(\v2\x1b.rsqld.sql.v1.SessionValuesR\rsessionValues\x12\x18\n" +
+	"\aadapted\x18\t \x01(\bR\aadapted\"\xcd\x03\n" +
 	"\x05Error\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12)\n" +
 	"\x05class\x18\x02 \x01(\x0e2\x13.rsqld.sql.v1.ClassR\x05class\x12\x12\n" +

@@ -942,6 +942,16 @@ func (m *Begin) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Adaptable {
+		i--
+		if m.Adaptable {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x70
+	}
 	if m.LockTimeoutMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LockTimeoutMs))
 		i--
@@ -1566,6 +1576,16 @@ func (m *Done) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Adapted {
+		i--
+		if m.Adapted {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x48
 	}
 	if m.SessionValues != nil {
 		size, err := m.SessionValues.MarshalToSizedBufferVT(dAtA[:i])
@@ -2275,6 +2295,9 @@ func (m *Begin) SizeVT() (n int) {
 	if m.LockTimeoutMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.LockTimeoutMs))
 	}
+	if m.Adaptable {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2502,6 +2525,9 @@ func (m *Done) SizeVT() (n int) {
 	if m.SessionValues != nil {
 		l = m.SessionValues.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Adapted {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -5085,6 +5111,26 @@ func (m *Begin) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 14:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Adaptable", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Adaptable = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -6433,6 +6479,26 @@ func (m *Done) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Adapted", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Adapted = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

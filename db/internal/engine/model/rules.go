@@ -134,6 +134,8 @@ const (
 	StoredSearch Rule = 6
 	// UpsertIDs: AvoidedIDs also applies to an INSERT whose clause ON CONFLICT concerns only its automatic id.
 	UpsertIDs Rule = 6
+	// adaptedTransactions: the setting sql.transactions has the value always-concurrent.
+	adaptedTransactions Rule = 6
 )
 
 // SettingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database
@@ -153,16 +155,19 @@ var SettingRules = map[string]Rule{
 	SettingQuotedStrings:   SessionDefaults,
 }
 
-// RuleOfSetting returns the rule that introduces a setting. isNew is false if all execution versions have it.
-func RuleOfSetting(name string) (r Rule, isNew bool) {
+// RuleOfSetting returns the rule that introduces a setting with a value, or 0 if all execution versions have it. what
+// is the name, followed by the value if the name alone is older.
+func RuleOfSetting(name, value string) (r Rule, what string) {
 	if IsOriginSetting(name) {
-		return RecordedOrigins, true
+		return RecordedOrigins, name
 	}
 	if d, ok := defaultOfSetting(name); ok {
-		return d.since, true
+		return d.since, name
 	}
-	r, isNew = SettingRules[name]
-	return r, isNew
+	if name == SettingTransactions && value == AlwaysConcurrent {
+		return adaptedTransactions, name + "=" + value
+	}
+	return SettingRules[name], name
 }
 
 // In reports whether an execution version follows the rule. Version 0, before Bootstrap, follows all rules.
@@ -177,8 +182,8 @@ func (r Rule) needs(feature string, version uint32) error {
 // CheckSettingRules returns an error if an execution version does not have one of the settings.
 func CheckSettingRules(values map[string]string, version uint32) error {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if r, isNew := RuleOfSetting(name); isNew && !r.In(version) {
-			return r.needs("the setting "+name, version)
+		if r, what := RuleOfSetting(name, values[name]); !r.In(version) {
+			return r.needs("the setting "+what, version)
 		}
 	}
 	return nil

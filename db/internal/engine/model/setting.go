@@ -57,6 +57,7 @@ const (
 	// SettingMaxParameters is the maximum number of a parameter in a statement. The default is that of SQLite, 32,766.
 	SettingMaxParameters = "sql.max_parameters"
 	// SettingTransactions is the kind of transaction that a plain BEGIN begins: exclusive (default) or concurrent.
+	// With always-concurrent, all are concurrent that do not ask to be exclusive, also those of BEGIN IMMEDIATE.
 	SettingTransactions = "sql.transactions"
 	// SettingTransactionTime is how long a transaction may hold the write lock if other writers wait, and
 	// SettingReaderTimeout is the maximum duration of a read. Each is a duration, or node (default), with which every
@@ -99,6 +100,8 @@ const (
 	upgradeAuto, UpgradeManual = "auto", "manual"
 
 	transactionsExclusive, transactionsConcurrent = "exclusive", "concurrent"
+	// AlwaysConcurrent is a value of SettingTransactions.
+	AlwaysConcurrent = "always-concurrent"
 	// LimitOfNode is the value of a time limit that each node takes from its configuration.
 	LimitOfNode = "node"
 )
@@ -138,7 +141,8 @@ type Settings struct {
 	// These report that an operator has set a limit, which then also binds long writes.
 	MaxRowsSet, MaxStepsSet, MaxBytesSet bool
 
-	ConcurrentTransactions bool
+	// AlwaysConcurrent implies ConcurrentTransactions.
+	ConcurrentTransactions, AlwaysConcurrent bool
 	// TransactionTime and ReaderTimeout are 0 if each node uses its own limit.
 	TransactionTime, ReaderTimeout time.Duration
 }
@@ -261,9 +265,10 @@ func (s *Settings) parse(name, value string) (err error) {
 	case SettingMaxParameters:
 		s.maxParameters, err = parseLimit(value, LeastParameters, LargestParameters)
 	case SettingTransactions:
-		s.ConcurrentTransactions = value == transactionsConcurrent
+		s.AlwaysConcurrent = value == AlwaysConcurrent
+		s.ConcurrentTransactions = value == transactionsConcurrent || s.AlwaysConcurrent
 		if !s.ConcurrentTransactions && value != transactionsExclusive {
-			err = fmt.Errorf("%q is neither exclusive nor concurrent", value)
+			err = fmt.Errorf("%q is none of exclusive, concurrent and always-concurrent", value)
 		}
 	case SettingTransactionTime:
 		s.TransactionTime, err = parseDurationOr(LimitOfNode, value, leastTimeLimit)

@@ -20,15 +20,16 @@ func (t *Tables) checkReturn(version uint32) error {
 		!model.UnfinishedDatabases.In(version) {
 		return model.Refuse(errors.New("a database is being copied: try again afterwards"))
 	}
-	return model.Query(t.Conn, "SELECT name FROM _rsqld_settings ORDER BY name", func(stmt *sqlite.Stmt) error {
+	const settings = "SELECT name, value FROM _rsqld_settings ORDER BY name"
+	return model.Query(t.Conn, settings, func(stmt *sqlite.Stmt) error {
 		name := stmt.ColumnText(0)
 		if name == predecessorsRow && !model.Predecessors.In(version) {
 			return model.Refuse(fmt.Errorf("execution version %d cannot keep the tokens of another cluster: "+
 				"replace them first, see `rsqld ca rotate`", version))
 		}
-		if r, isNew := model.RuleOfSetting(name); isNew && !r.In(version) && !model.IsOriginSetting(name) {
+		if r, what := model.RuleOfSetting(name, stmt.ColumnText(1)); !r.In(version) && !model.IsOriginSetting(name) {
 			return model.Refuse(fmt.Errorf("execution version %d does not have the setting %s: "+
-				"reset it first with `rsqld set %[2]s=`", version, name))
+				"reset it first with `rsqld set %s=`", version, what, name))
 		}
 		return nil
 	})
