@@ -95,6 +95,7 @@ func (t *Transaction) call(ctx context.Context, h *Hold, f writerFunc) error {
 	w := h.writer
 	steps, bytes, history, savepoints := t.steps, t.bytes, t.readSet, t.savepoints
 	entered := t.m.current.Swap(t) == t
+	t.m.latest.Store(t)
 	err := t.interruptible(ctx, w, func() error {
 		if !entered {
 			if err := t.enter(h); err != nil {

@@ -53,8 +53,12 @@ type Manager struct {
 	// current is the transaction whose statements follow the entries in the speculative state, or nil. running is the
 	// one whose call holds mu, or nil. Both change only under mu.
 	current, running atomic.Pointer[Transaction]
-	pending          pendingList
-	reservedIDs      ReservedIDs
+	// latest is the transaction that was current last, until the speculative state is dropped. A shortcut leaves that
+	// state open, because a rollback would remove its pages from SQLite's cache.
+	latest atomic.Pointer[Transaction]
+
+	pending     pendingList
+	reservedIDs ReservedIDs
 	// pace is pacer.continues. It is allocated once.
 	pacer pacer
 	pace  func() bool

@@ -116,6 +116,7 @@ func (t *Transaction) shortcut(ctx context.Context, h *Hold, f writerFunc) error
 			return errNoShortcut
 		}
 		t.m.current.Store(t)
+		t.m.latest.Store(t)
 		t.time = max(t.time, w.State.Time)
 		if err := w.BeginSteps(t.time, t.newest); err != nil {
 			return &writer.FatalError{Err: err}
@@ -138,12 +139,13 @@ func (t *Transaction) shortcut(ctx context.Context, h *Hold, f writerFunc) error
 	fatal, isFatal := errors.AsType[*writer.FatalError](err)
 	if isFatal && ctx.Err() == nil && !model.Deterministic(fatal.Err) {
 		t.fail(h, fatal.Err, false)
-	} else if isFatal || !h.undoCurrent() || len(h.speculation.entries) == 0 {
+	} else if isFatal || !h.undoCurrent() {
 		h.dropSpeculation()
 	}
 	switch {
 	case t.Err() != nil:
 		t.m.reservedIDs.Release(t) // f may have reserved some after the end
+		h.remove(t)
 		return t.Err()
 	case !isTaken:
 		t.steps, t.bytes, t.readSet = steps, bytes, history

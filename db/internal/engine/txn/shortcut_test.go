@@ -176,6 +176,20 @@ func rowsOf(conn *sqlite.Conn, text string) (rows []byte, err error) {
 	return rows, err
 }
 
+// An open SQLite transaction would keep the WAL from being reset.
+func TestEndAfterShortcutClosesSQLiteTransaction(t *testing.T) {
+	d := open(t, model.NewestVersion)
+	x := d.begin(true, model.SessionValues{})
+	txn.SetRequest(x, txn.Request{Provisional: true})
+	d.check(errors.Join(d.try(x, "insert into t values(1)"), d.try(x, "select * from t")))
+	x.Kill(context.Canceled)
+	h := d.Lock(txn.Keep)
+	defer h.Unlock()
+	if isClosed := h.Writer().Conn.Autocommit(); txn.IsValidated(x) || !isClosed {
+		t.Errorf("validated: %t, closed: %t", txn.IsValidated(x), isClosed)
+	}
+}
+
 // A shortcut sees the counters of the earlier statements, but not those of a shortcut that was undone.
 func TestShortcutsKeepSessionValues(t *testing.T) {
 	d := open(t, 5)

@@ -89,7 +89,7 @@ func (s *speculation) mustAwait(t *Transaction, further []*Pending) *Pending {
 // remove undoes the statements of a transaction that has ended. Without pending entries no SQLite transaction remains
 // open.
 func (h *Hold) remove(t *Transaction) {
-	if s := &h.speculation; h.m.current.Load() == t && (len(s.entries) == 0 || !h.undoCurrent()) {
+	if s := &h.speculation; h.m.latest.Load() == t && (len(s.entries) == 0 || !h.undoCurrent()) {
 		h.dropSpeculation()
 	}
 }
@@ -173,4 +173,5 @@ func (h *Hold) forgetSpeculation() {
 	clear(s.entries)
 	s.isOpen, s.entries, s.bytes = false, s.entries[:0], 0
 	h.m.current.Store(nil)
+	h.m.latest.Store(nil)
 }

@@ -265,7 +265,7 @@ func (t *Transaction) Writes() bool {
 // Kill interrupts and rolls back the transaction with the error why. It has no effect after the end of the transaction.
 func (t *Transaction) Kill(why error) {
 	t.markEnded(why)
-	if t.m.current.Load() == t { // otherwise a call that makes it current sees the end
+	if t.m.latest.Load() == t { // otherwise a call that makes it current sees the end
 		h := t.m.lock(Keep) // no transaction is current during a Loan
 		defer h.Unlock()
 		h.remove(t)

@@ -36,6 +36,10 @@ func Newest() (*Hooks, error) { return newest, errNewest }
 // Set replaces the functions. Other goroutines may use SQLite meanwhile.
 func (h *Hooks) Set(f Functions) { h.current.Store(&f) }
 
+// journalMemory is the size in bytes up to which the journal of savepoints stays in memory. SQLite's default holds 15
+// pages, and a transaction with more pays four system calls for each of them whenever it is undone and repeated.
+const journalMemory = int32(256 << 10)
+
 // Install installs hooks in a library that was not used yet, with its sqlite3_config and sqlite3_test_control.
 func Install(config, testControl func(tls *libc.TLS, op int32, args uintptr) int32) (*Hooks, error) {
 	tls := libc.NewTLS()
@@ -56,6 +60,9 @@ func Install(config, testControl func(tls *libc.TLS, op int32, args uintptr) int
 	m.FxMalloc, m.FxFree, m.FxRealloc = pointer(h.forwarders.Malloc), pointer(h.forwarders.Free), pointer(h.forwarders.Realloc)
 	if rc := config(tls, lib.SQLITE_CONFIG_MALLOC, libc.VaList(args, methods)); rc != lib.SQLITE_OK {
 		return nil, fmt.Errorf("replacing sqlite's allocator: result code %d", rc)
+	}
+	if rc := config(tls, lib.SQLITE_CONFIG_STMTJRNL_SPILL, libc.VaList(args, journalMemory)); rc != lib.SQLITE_OK {
+		return nil, fmt.Errorf("setting the memory of sqlite's savepoints: result code %d", rc)
 	}
 	const useFunction = int32(2)
 	rc := testControl(tls, lib.SQLITE_TESTCTRL_LOCALTIME_FAULT, libc.VaList(args, useFunction, pointer(h.forwarders.Localtime)))
