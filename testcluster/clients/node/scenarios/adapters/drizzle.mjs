@@ -1,32 +1,17 @@
 // @ts-check
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { join, relative } from "node:path";
 import { eq, sql } from "drizzle-orm";
 import { drizzle } from "drizzle-orm/libsql";
 import { migrate } from "drizzle-orm/libsql/migrator";
+import { converse, second } from "../terminal.mjs";
 import { account, entry } from "./drizzle-schema.mjs";
-
-// drizzle-kit asks only at a terminal whether a column was renamed.
-const terminal = "data:text/javascript,process.stdin.isTTY=process.stdout.isTTY=true;process.stdin.setRawMode=()=>{}";
 
 /** kit runs drizzle-kit, whose exit code does not report errors. @param {number} version @param {string[]} args */
 async function kit(version, ...args) {
   args.push("--dialect=sqlite", "--schema=scenarios/adapters/drizzle-schema.mjs");
-  const child = spawn(process.execPath, ["--import", terminal, "node_modules/drizzle-kit/bin.cjs", ...args],
-    { env: { ...process.env, SCHEMA_VERSION: String(version) } });
-  const choices = args[0] === "push" ? ["rename column", "Yes, I want"] : ["rename column"];
-  let output = "";
-  for (const stream of [child.stdout, child.stderr]) {
-    stream.on("data", (text) => {
-      output += text;
-      if (choices.length === 0 || !output.includes(choices[0])) return;
-      child.stdin.write("\x1b[B\r"); // each is the second one
-      choices.shift();
-      if (choices.length === 0) child.stdin.end();
-    });
-  }
-  await once(child, "close");
+  const answers = { "rename column": second, ...(args[0] === "push" && { "Yes, I want": second }) };
+  const env = { SCHEMA_VERSION: String(version) };
+  const { output } = await converse(["node_modules/drizzle-kit/bin.cjs", ...args], env, answers);
   if (!/Changes applied|Your SQL migration file/.test(output)) throw new Error(output);
 }
 
