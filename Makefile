@@ -247,17 +247,17 @@ suites: kine ## Run the tests of well-known tools against a cluster whose leader
 kine: build ## Run two kine servers on three nodes whose leader is killed ten times (downloads kine)
 	@cd docs/examples/kine && RSQLD=$(CURDIR)/$(BINARY) $(GO) test -vet=off -count=1 -v . | $(call show,^ *(---|FAIL|panic)|_test.go)
 
-node-packages:
-	@cd testcluster/clients/node && npm ci --silent && npx tsc
-
-scenarios: build node-packages ## Run transfers, failovers and migrations with each JavaScript client, or with CLIENTS, beside a file (downloads them; needs Node.js)
+scenarios: build ## Run transfers, failovers and migrations with each JavaScript client, or with CLIENTS, beside a file (downloads them; needs Node.js)
+	@cd testcluster/clients/node && npm ci --silent --include=dev && npx tsc
 	@cd testcluster/clients/node && RSQLD="$(CURDIR)/$(BINARY)" node --test-reporter=spec scenarios/main.mjs $(CLIENTS)
 
 scenarios-python: ## Run the same with the Python clients (downloads them from PyPI; also needs Python)
 	@python3 -m venv bin/python && bin/python/bin/pip install --quiet -r testcluster/clients/python/requirements.txt
-	@PYTHON="$(CURDIR)/bin/python/bin/python" $(MAKE) scenarios CLIENTS='dbapi sqlalchemy'
+	@PYTHON="$(CURDIR)/bin/python/bin/python" $(MAKE) scenarios CLIENTS='dbapi libsql-client pyrqlite sqlalchemy'
 
-clients: node-packages ## Run clients of libSQL and rqlite, and the examples of their pages in docs (downloads them; needs Node.js, Python, PHP and curl)
+# The packages that only the scenarios need are devDependencies.
+clients: ## Run clients of libSQL and rqlite, and the examples of their pages in docs (downloads them; needs Node.js, Python, PHP and curl)
+	@cd testcluster/clients/node && npm ci --silent --omit=dev
 	@mkdir -p bin; $(GO) test -tags clients -timeout 600s -count=1 -v -run '^TestClients$$' ./db/httpapi/hrana >bin/clients.out 2>&1; \
 	status=$$?; grep -E '^ *(--- |✔|✖|written:|FAIL|ok|panic)' bin/clients.out; exit $$status
 	@$(GO) test -tags clients -timeout 300s -count=1 -run '^TestExamples' -v $(PROCESS) | $(call show,^ *(examples=|--- |FAIL|ok|panic|[a-z_]*_test.go))

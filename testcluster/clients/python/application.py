@@ -1,19 +1,32 @@
-"""The Python clients of docs/python.md, as a process like ../node/scenarios/application.mjs."""
+"""The Python clients of docs/clients.md, as a process like ../node/scenarios/application.mjs."""
 
 import json
 import os
 import sqlite3
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
+from urllib.parse import urlsplit
 
+import libsql_client
+import pyrqlite.dbapi2
 import sqlalchemy as sa
 import turso_serverless as dbapi
 from alembic.migration import MigrationContext
 from alembic.operations import Operations
 
 Execute = Callable[..., Any]
+
+
+def migration(version: int) -> list[str]:
+    name = "name" if version < 3 else "title"
+    columns = f"id integer primary key, {name} text, balance integer default {version}"
+    if version == 1:
+        return [f"create table account({columns})",
+                "create table entry(id integer primary key, account references account on delete cascade)"]
+    return [f"create table rebuilt({columns})", "insert into rebuilt select * from account", "drop table account",
+            "alter table rebuilt rename to account"]
 
 
 def connect(target: dict[str, str]) -> Any:
@@ -32,18 +45,10 @@ class DBAPI:
             yield self.db.execute
 
     def migrate(self, version: int) -> None:
-        name = "name" if version < 3 else "title"
-        columns = f"id integer primary key, {name} text, balance integer default {version}"
         with self.transaction() as execute:
             execute("begin")
-            if version == 1:
-                execute(f"create table account({columns})")
-                execute("create table entry(id integer primary key, account references account on delete cascade)")
-                return
-            execute(f"create table rebuilt({columns})")
-            execute("insert into rebuilt select * from account")
-            execute("drop table account")
-            execute("alter table rebuilt rename to account")
+            for sql in migration(version):
+                execute(sql)
 
 
 class SQLAlchemy:
@@ -75,6 +80,57 @@ class SQLAlchemy:
                     table.alter_column("name", new_column_name="title")
 
 
+class Batches:
+    """A client that sends a transaction at once, and other statements alone."""
+
+    execute: Execute
+    batch: Callable[[list[Any]], object]  # takes pairs of SQL and arguments
+
+    @contextmanager
+    def transaction(self) -> Iterator[Execute]:
+        statements = []
+        yield lambda sql, args: statements.append((sql, args))
+        self.batch(statements)
+
+    def migrate(self, version: int) -> None:
+        self.batch([(sql, ()) for sql in migration(version)])
+
+
+class LibsqlClient(Batches):
+    def __init__(self, target: dict[str, str]) -> None:
+        db = libsql_client.create_client_sync(target["url"], auth_token=target.get("authToken"))
+        self.execute, self.batch = db.execute, db.batch
+
+
+class Pyrqlite(Batches):
+    def __init__(self, target: dict[str, str]) -> None:
+        url, secret = urlsplit(target["url"]), target["authToken"].split("_")[-2]
+        db = pyrqlite.dbapi2.connect(host=url.hostname, port=url.port, user=target["user"], password=secret)
+
+        def execute(sql: str, args: Sequence[int] = ()) -> Any:
+            try:
+                return db.execute(sql, args)
+            except pyrqlite.dbapi2.Error:
+                db.close()  # after an HTTP error, it would send the next request twice
+                raise
+
+        self.execute = execute
+        # Its commit() and rollback() do nothing, but the statements of one string are a transaction.
+        self.batch = lambda statements: execute("; ".join(sql for sql, _ in statements),
+                                                [arg for _, args in statements for arg in args])
+
+
+Client = DBAPI | SQLAlchemy | Batches
+
+
+def open_client(name: str, target: dict[str, str]) -> Client:
+    if name == "pyrqlite" and "path" in target:
+        return DBAPI(target)  # the package has no files
+    clients: dict[str, Callable[[dict[str, str]], Client]] = {
+        "dbapi": DBAPI, "libsql-client": LibsqlClient, "pyrqlite": Pyrqlite, "sqlalchemy": SQLAlchemy}
+    return clients[name](target)
+
+
 def send(**answer: str) -> None:
     os.write(3, json.dumps(answer).encode() + b"\n")
 
@@ -88,7 +144,7 @@ def pause() -> None:
 def work(execute: Execute, request: dict[str, Any]) -> str:
     add, log = "update account set balance = balance + ? where id = ?", "insert into entry values (?, 1)"
     if request["call"] == "read":
-        return ",".join(str(row[0]) for row in execute("select balance from account order by id").fetchall())
+        return ",".join(str(row[0]) for row in execute("select balance from account order by id"))
     if request["call"] == "log":
         execute(log, (request["entry"],))
         return "done"
@@ -102,18 +158,24 @@ def work(execute: Execute, request: dict[str, Any]) -> str:
     return "done"
 
 
+def call(db: Client, request: dict[str, Any]) -> str:
+    if isinstance(db, Batches) and request["call"] != "transfer":
+        return work(db.execute, request)
+    with db.transaction() as execute:
+        return work(execute, request)
+
+
 def main() -> None:
-    connections: dict[str, DBAPI | SQLAlchemy] = {}
+    connections: dict[str, Client] = {}
     for request in map(json.loads, sys.stdin):
         side, value = request["side"], "done"
         try:
             if request["call"] == "open":
-                connections[side] = {"dbapi": DBAPI, "sqlalchemy": SQLAlchemy}[sys.argv[1]](request["target"])
+                connections[side] = open_client(sys.argv[1], request["target"])
             elif request["call"] == "migrate":
                 connections[side].migrate(request["version"])
             else:
-                with connections[side].transaction() as execute:
-                    value = work(execute, request)
+                value = call(connections[side], request)
             send(value=value)
         except Exception as error:
             send(value="failed", error=repr(error))

@@ -21,7 +21,7 @@ export class Client {
     this.error = "";
     this.targets = {
       file: { url: `file:${path}`, address: `file:${path}`, path, dir, variant },
-      cluster: { url, address: `${url}?authToken=${authToken}`, authToken, dir, variant },
+      cluster: { url, address: `${url}?authToken=${authToken}`, user: database, authToken, dir, variant },
     };
     this.process = spawn(program, [...args, adapter], { stdio: ["pipe", "inherit", "inherit", "pipe"] });
     const answers = /** @type {import("node:stream").Readable} */ (this.process.stdio[3]);

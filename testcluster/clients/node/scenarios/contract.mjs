@@ -8,6 +8,7 @@
 /**
  * @typedef {object} Target A file, or a database of the cluster.
  * @property {string} url
+ * @property {string} [user]
  * @property {string} [authToken]
  * @property {string} address The URL with the token.
  * @property {string} [path] Only a file has one.

@@ -10,11 +10,17 @@ import { nameColumn } from "./contract.mjs";
 import { Cluster } from "./nodes.mjs";
 
 /**
- * The clients, as ADAPTER or ADAPTER+VARIANT, and how they differ from the rule.
- * @type {Record<string, {python?: true, batches?: true, closes?: true, stuck?: string[], wrongRename?: true}>}
- * batches: it has no interactive transactions. closes: it closes its stream within a transaction.
- * stuck: it needs a new instance after these requests are cut off. wrongRename: version 3 fails, also on a file.
+ * @typedef {object} Traits How a client differs from the rule.
+ * @property {true} [python]
+ * @property {true} [batches] It has no interactive transactions.
+ * @property {true} [autocommits] It has no transactions, so each statement of a transfer commits alone.
+ * @property {true} [closes] It closes its stream within a transaction.
+ * @property {true} [hidesCommit] It reports success if COMMIT fails.
+ * @property {string[]} [stuck] It needs a new instance after these requests are cut off.
+ * @property {true} [wrongRename] Version 3 fails, also on a file.
  */
+
+/** The clients, as ADAPTER or ADAPTER+VARIANT. @type {Record<string, Traits>} */
 const known = {
   "client": {},
   "drizzle": { wrongRename: true },
@@ -24,6 +30,8 @@ const known = {
   "libsql": {},
   "libsql+cache": { closes: true },
   "mikro": {},
+  "payload": { autocommits: true, wrongRename: true },
+  "payload+transactions": { hidesCommit: true, wrongRename: true },
   "prisma": {},
   "rqlite": { batches: true },
   "sequelize": { stuck: ["a single write"] },
@@ -32,6 +40,8 @@ const known = {
   "typeorm": {},
   "typeorm+cache": { closes: true },
   "dbapi": { python: true },
+  "libsql-client": { python: true, batches: true },
+  "pyrqlite": { python: true, batches: true },
   "sqlalchemy": { python: true },
 };
 
@@ -45,12 +55,13 @@ const clients = new Set();
 let entries = 0;
 
 /**
- * each runs a step with all clients at once. One that fails leaves the scenarios, because its rows may differ.
+ * each runs a step, by default with all clients at once. One that fails leaves the scenarios, because its rows may
+ * differ.
  * @param {import("node:test").TestContext} t @param {string} name @param {(c: Client) => Promise<unknown>} step
  */
-async function each(t, name, step, concurrency = true) {
+async function each(t, name, step, { concurrency = true, among = [...clients] } = {}) {
   await t.test(name, { concurrency }, async (t) => {
-    await Promise.all([...clients].map((c) => t.test(c.name, { timeout: 180_000 }, async () => {
+    await Promise.all(among.map((c) => t.test(c.name, { timeout: 180_000 }, async () => {
       clients.delete(c);
       await step(c);
       clients.add(c);
@@ -61,9 +72,9 @@ async function each(t, name, step, concurrency = true) {
 /** furtherWork proves that the connection works, inside and outside of transactions. @param {Client} c */
 async function furtherWork(c) {
   await c.compareTables();
+  await c.both("done", "log", { entry: ++entries }); // first, because a read would hide that it is sent twice
   const balances = await c.compare("SELECT balance FROM account ORDER BY id");
   await c.both(balances.map((row) => row.balance).join(), "read");
-  await c.both("done", "log", { entry: ++entries });
   await c.both("done", "transfer", { entry: ++entries });
   await c.compareTables();
 }
@@ -79,6 +90,12 @@ async function migrate(c, version) {
   assert.deepEqual(await c.compare(`SELECT ${nameColumn(version)} AS n FROM account WHERE id = 1`), [{ n: "Ann" }]);
 }
 
+/** isOpen says whether the nodes hold a transaction while a transfer pauses. @param {Client} c */
+const isOpen = (c) => !known[c.name].batches && !known[c.name].autocommits;
+
+/** reportOfLoss is what a client answers if its transfer is lost. @param {Client} c @param {string} before */
+const reportOfLoss = (c, before) => (before === "COMMIT" && known[c.name].hidesCommit ? "done" : "failed");
+
 /**
  * interrupt causes a fault while all clients are in a transaction. On the file, the application abandons it instead.
  * @template T @param {import("node:test").TestContext} t
@@ -88,12 +105,12 @@ async function interrupt(t, what, before, fault) {
   const transfer = { entry: ++entries, before };
   await Promise.all([...clients].map(async (c) => {
     await c.expect("paused", "file", "transfer", transfer);
-    await c.call("file", known[c.name].batches ? "continue" : "abandon");
+    await c.call("file", isOpen(c) ? "abandon" : "continue");
     await c.expect("paused", "cluster", "transfer", transfer);
   }));
   const result = await fault();
   await each(t, `a transaction ${what} before ${before}`, async (c) => {
-    await c.expect(known[c.name].batches ? "done" : "failed", "cluster", "continue");
+    await c.expect(isOpen(c) ? reportOfLoss(c, before) : "done", "cluster", "continue");
     await furtherWork(c);
   });
   return result;
@@ -147,12 +164,15 @@ test("clients", async (t) => {
 
   for (const request of ["a statement", "COMMIT", "a single write"]) {
     await cluster.use(true);
+    const single = request === "a single write";
+    const among = [...clients].filter((c) => single || !known[c.name].autocommits);
     await each(t, `${request} is cut off`, async (c) => {
-      const args = { entry: ++entries, before: request }, single = request === "a single write";
+      const args = { entry: ++entries, before: request };
       if (!single) await c.expect("paused", "cluster", "transfer", args);
       cluster.cuts = 1;
-      await c.expect("failed", "cluster", single ? "log" : "continue", args);
-    }, false);
+      await c.expect(reportOfLoss(c, request), "cluster", single ? "log" : "continue", args);
+      assert.equal(cluster.cuts, 0, "no request was cut off");
+    }, { concurrency: false, among });
     await (await cluster.killLeader()).start();
     await each(t, "further work", async (c) => {
       if (known[c.name].stuck?.includes(request)) {

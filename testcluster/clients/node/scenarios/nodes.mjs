@@ -62,7 +62,7 @@ export class Cluster {
   #admin = "";
   #balancer = createServer({ keepAliveTimeout: 0 }, async (incoming, outgoing) => {
     const { method, headers, url } = incoming, body = await text(incoming);
-    if (this.cuts > 0 && /"sql|INSERT/.test(body)) {
+    if (this.cuts > 0 && /"sql|INSERT/i.test(body)) {
       this.cuts--;
       outgoing.writeHead(502).end();
       return;
