@@ -16,6 +16,7 @@ import { Cluster } from "./nodes.mjs";
  * @property {true} [autocommits] It has no transactions, so each statement of a transfer commits alone.
  * @property {true} [closes] It closes its stream within a transaction.
  * @property {true} [hidesCommit] It reports success if COMMIT fails.
+ * @property {true} [renews] It renews its connection every 10 s, and hangs for good if that fails.
  * @property {string[]} [stuck] It needs a new instance after these requests are cut off.
  * @property {true} [wrongRename] Version 3 fails, also on a file.
  */
@@ -29,7 +30,7 @@ const known = {
   "kysely": {},
   "libsql": {},
   "libsql+cache": { closes: true },
-  "mikro": {},
+  "mikro": { renews: true },
   "payload": { autocommits: true, wrongRename: true },
   "payload+transactions": { hidesCommit: true, wrongRename: true },
   "prisma": {},
@@ -169,9 +170,9 @@ test("clients", async (t) => {
     await each(t, `${request} is cut off`, async (c) => {
       const args = { entry: ++entries, before: request };
       if (!single) await c.expect("paused", "cluster", "transfer", args);
-      cluster.cuts = 1;
+      cluster.cut = single ? /insert/i : /"sql|insert/i; // a single write may follow a renewal
       await c.expect(reportOfLoss(c, request), "cluster", single ? "log" : "continue", args);
-      assert.equal(cluster.cuts, 0, "no request was cut off");
+      assert.equal(cluster.cut, undefined, "no request was cut off");
     }, { concurrency: false, among });
     await (await cluster.killLeader()).start();
     await each(t, "further work", async (c) => {
@@ -182,4 +183,12 @@ test("clients", async (t) => {
       await furtherWork(c);
     });
   }
+
+  await each(t, "the renewal of a connection is cut off", async (c) => {
+    await sleep(expiry);
+    cluster.cut = /pragma/i;
+    await c.expect("failed", "cluster", "read");
+    assert.equal(cluster.cut, undefined, "no request was cut off");
+    assert.equal(await Promise.race([c.call("cluster", "read"), sleep(3000, "hangs")]), "hangs");
+  }, { concurrency: false, among: [...clients].filter((c) => known[c.name].renews) });
 });

@@ -57,13 +57,16 @@ export class Cluster {
   url = "";
   /** The first one receives the requests. @type {Node[]} */
   nodes = [];
-  /** The number of requests with SQL to answer as a balancer does whose node dies meanwhile. */
-  cuts = 0;
+  /**
+   * The next request whose body matches is answered as by a balancer whose node dies meanwhile.
+   * @type {RegExp | undefined}
+   */
+  cut;
   #admin = "";
   #balancer = createServer({ keepAliveTimeout: 0 }, async (incoming, outgoing) => {
     const { method, headers, url } = incoming, body = await text(incoming);
-    if (this.cuts > 0 && /"sql|INSERT/i.test(body)) {
-      this.cuts--;
+    if (this.cut?.test(body)) {
+      this.cut = undefined;
       outgoing.writeHead(502).end();
       return;
     }
