@@ -212,6 +212,8 @@ func (test finalResult) run(p *pending, begin string) {
 	switch {
 	case p.fate == late && (got != test.with || !p.applied()):
 		p.Errorf("%s: %q, %v after %v, want %q after the entry is applied", what, got, err, time.Since(p.since), test.with)
+	case begin == pipelined && errors.Is(err, driver.ErrConflict):
+		p.Errorf("%s: an exclusive transaction has a conflict: %v", what, err)
 	case p.fate == lost && err == nil && got != test.without:
 		p.Errorf("%s: %q, want %q or an error that asks for a repetition", what, got, test.without)
 	}

@@ -103,7 +103,7 @@ func (t *Tx) confirm(ctx context.Context) *fault.Error {
 	t.store.replica.Hurry()
 	switch err := t.body.AwaitEntries(ctx); {
 	case errors.Is(err, engine.ErrOvertaken):
-		return fault.BusyTransaction(fmt.Sprintf("%v: %v", engine.ErrTransactionOver, err))
+		return RolledBackError(fmt.Errorf("%w: %w", engine.ErrTransactionOver, err))
 	case err != nil:
 		return fault.Ended(ctx)
 	}
@@ -148,6 +148,8 @@ func (c *confirmations) add(begun uint64) {
 
 func (c *confirmations) covers(number uint64) bool { return number <= c.confirmed.Load() }
 
+var errWaited = errors.New("it has waited too long")
+
 // end ends the transaction if failed is not nil, and returns failed as an error of the whole transaction.
 func (t *Tx) end(failed *fault.Error) *fault.Error {
 	switch {
@@ -156,7 +158,7 @@ func (t *Tx) end(failed *fault.Error) *fault.Error {
 	case failed.Class == sqlpb.Class_CLASS_CANCELLED:
 		t.Kill(context.Canceled)
 	case failed.Class == sqlpb.Class_CLASS_BUSY:
-		t.Kill(engine.ErrOvertaken)
+		t.Kill(errWaited)
 	default:
 		t.Kill(errDeposed)
 	}

@@ -24,13 +24,14 @@ func commitError(r *engine.Result) *fault.Error {
 func RolledBackError(err error) *fault.Error {
 	again := &fault.Error{Retry: sqlpb.Retry_RETRY_TRANSACTION, Offset: -1, Message: err.Error()}
 	switch {
-	case errors.Is(err, errDeposed), errors.Is(err, raft.ErrTermChanged):
+	case errors.Is(err, errDeposed), errors.Is(err, raft.ErrTermChanged), errors.Is(err, engine.ErrOvertaken):
+		// No other client has caused this, so it is no conflict, and the driver may repeat the transaction.
 		again.Class = sqlpb.Class_CLASS_NO_QUORUM
 	case errors.Is(err, fault.ErrClosing), errors.Is(err, engine.ErrClosed):
 		again.Class = sqlpb.Class_CLASS_SHUTTING_DOWN
 	case errors.Is(err, errIdle), errors.Is(err, errLong), errors.Is(err, errRevocation), errors.Is(err, engine.ErrPinTimeout),
-		errors.Is(err, errOverlap),
-		errors.Is(err, engine.ErrOvertaken), errors.Is(err, engine.ErrConflict), errors.Is(err, engine.ErrSwitched):
+		errors.Is(err, errOverlap), errors.Is(err, errWaited),
+		errors.Is(err, engine.ErrConflict), errors.Is(err, engine.ErrSwitched):
 		return fault.BusyTransaction(err.Error())
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded), errors.Is(err, ErrCancelled):
 		return fault.Interrupted(err.Error())

@@ -40,6 +40,14 @@ func TestErrorTexts(t *testing.T) {
 	}
 }
 
+// The entries of a new leader can end a transaction before its supervisor notices the change of the term.
+func TestOvertakenIsNoConflict(t *testing.T) {
+	got, want := RolledBackError(fmt.Errorf("x: %w", engine.ErrOvertaken)), RolledBackError(errDeposed)
+	if got.Class != want.Class || got.Retry != want.Retry || got.Extended != want.Extended {
+		t.Errorf("got %+v, want the class of %+v", *got, *want)
+	}
+}
+
 // TestRecalledCommitError proves that a client may retry a refused transaction even if the first answer was lost.
 func TestRecalledCommitError(t *testing.T) {
 	const stored = "a statement of the transaction had another outcome when it was committed"
