@@ -121,7 +121,8 @@ func (c *checker) run(i int) (e effect) {
 		case Append:
 			force = append(force, o)
 		case Read:
-			if reason := e.read(c.list(o.Key), o.List, force); reason != "" {
+			isVoid := at >= provisional && c.history[i].Outcome == Aborted
+			if reason := e.read(c.list(o.Key), o.List, force, isVoid); reason != "" {
 				c.report("internal", []string{o.Key}, []int{i}, fmt.Sprintf("T1 reads %v, but %s", o, reason))
 			}
 			if at < provisional {
@@ -188,8 +189,8 @@ func (c *checker) wrote(i int, o Operation, undone bool) {
 }
 
 // read records a read of a transaction whose own appends so far are force. It returns the contradiction to earlier
-// operations of the transaction, or "".
-func (e *effect) read(l *list, values []int64, force []Operation) (contradiction string) {
+// operations of the transaction, or "". A void read was never confirmed, so it may come from another moment than they.
+func (e *effect) read(l *list, values []int64, force []Operation, isVoid bool) (contradiction string) {
 	before := values
 	for _, o := range slices.Backward(force) {
 		if o.Key != l.name {
@@ -199,6 +200,9 @@ func (e *effect) read(l *list, values []int64, force []Operation) (contradiction
 			return fmt.Sprintf("it has appended %d at that position", o.Value)
 		}
 		before = before[:len(before)-1]
+	}
+	if isVoid {
+		return ""
 	}
 	known := of(e.found, l)
 	if known == nil {

@@ -117,6 +117,17 @@ func TestCheck(t *testing.T) {
 		{"provisional read after a confirmation", `
 			A 1-! x+1
 			B 1-! y+2 y=2 confirm x=1`, ""},
+		{"provisional reads of two moments", `
+			A 1-2 x+1
+			B 1-! x= y+2 x=1`, ""},
+		{"confirmed reads of two moments", `
+			A 1-2 x+1
+			B 1-! x= y+2 x=1 confirm`, "internal"},
+		{"committed reads of two moments", `
+			A 1-2 x+1
+			B 1-3 x= y+2 x=1`, "internal"},
+		{"provisional read without the own append", `
+			B 1-! y+2 y=`, "internal"},
 		{"lost value before the first append", `
 			A 1-! x+1
 			B 1-! x=1 y+2`, "aborted read"},

@@ -43,6 +43,6 @@
 //
 // # What it does not do
 //
-// Provisional reads of aborted transactions are compared only with the transaction itself. An append that no read of the
-// list shows is ordered only relative to appends that reads show.
+// Provisional reads of aborted transactions may come from different moments, and are compared only with the appends of
+// the transaction itself. An append that no read of the list shows is ordered only relative to appends that reads show.
 package history

@@ -32,6 +32,8 @@ const (
 type listStep struct {
 	history.Operation
 	sql string
+	// rows receives the rows of the statement, unless it is nil.
+	rows *[][]any
 }
 
 // listForms contains the statements that read list %[1]d and append %[2]d to it, for the two forms of lists.
@@ -44,14 +46,15 @@ var listForms = [...]struct{ read, append string }{
 
 // listRead returns the step that reads a list.
 func listRead(list int) listStep {
-	return listStep{history.Operation{Kind: history.Read, Key: strconv.Itoa(list)}, fmt.Sprintf(listForms[list%len(listForms)].read, list)}
+	return listStep{Operation: history.Operation{Kind: history.Read, Key: strconv.Itoa(list)},
+		sql: fmt.Sprintf(listForms[list%len(listForms)].read, list)}
 }
 
 // listAppend returns a step that appends a new value to a list.
 func (l *Ledger) listAppend(list int) listStep {
 	value := l.newValue()
-	return listStep{history.Operation{Kind: history.Append, Key: strconv.Itoa(list), Value: value},
-		fmt.Sprintf(listForms[list%len(listForms)].append, list, value)}
+	return listStep{Operation: history.Operation{Kind: history.Append, Key: strconv.Itoa(list), Value: value},
+		sql: fmt.Sprintf(listForms[list%len(listForms)].append, list, value)}
 }
 
 // listSteps returns the random operations of a transaction.
@@ -114,8 +117,13 @@ func (r *request) listRequest(ctx context.Context, t *history.Transaction, steps
 // listTransaction executes each step in its own request. Sometimes it is idle for a long time, asks for an error, or rolls back.
 func (r *request) listTransaction(ctx context.Context, t *history.Transaction, steps []listStep) error {
 	begin := r.anyBegin()
-	t.Client += ", " + begin
 	r.exclusive = begin == pipelined
+	return r.listTransactionWith(ctx, t, begin, steps)
+}
+
+// listTransactionWith is listTransaction with a given first statement.
+func (r *request) listTransactionWith(ctx context.Context, t *history.Transaction, begin string, steps []listStep) error {
+	t.Client += ", " + begin
 	if _, err := r.execute(ctx, driver.Request{SQL: begin}); err != nil {
 		return err
 	}
@@ -169,6 +177,9 @@ func (r *request) listError(ctx context.Context, t *history.Transaction) error {
 
 // noteStep adds a step to its transaction: an append in any case, and a read if it was answered.
 func (r *request) noteStep(t *history.Transaction, s listStep, answer *result) {
+	if s.rows != nil && answer != nil {
+		*s.rows = answer.rows
+	}
 	if s.Kind == history.Append {
 		t.Operations = append(t.Operations, s.Operation)
 		return

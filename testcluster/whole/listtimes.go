@@ -32,7 +32,7 @@ var clockReads = [...]string{
 
 // clockRead returns a step that reads the clock.
 func (r *request) clockRead() listStep {
-	return listStep{history.Operation{Kind: history.Clock}, clockReads[r.random.IntN(len(clockReads))]}
+	return listStep{Operation: history.Operation{Kind: history.Clock}, sql: clockReads[r.random.IntN(len(clockReads))]}
 }
 
 // keepOrderedTimes removes the times of a transaction that has ended, unless the cluster promises their order. It does for one
