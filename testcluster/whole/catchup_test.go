@@ -1,6 +1,7 @@
 package whole
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/httpapi"
+
+	"github.com/rsqld/rsqld/db/driver"
 )
 
 // TestCatchingUp proves that a node that receives its first snapshot tells users its progress at once, and counts no
@@ -71,5 +74,28 @@ func TestCatchingUp(t *testing.T) {
 		if w := get("/db/query?q=select+1", token); w.Code != http.StatusUnauthorized || regexp.MustCompile("failed logins").Match(w.Body.Bytes()) {
 			c.Errorf("the first failed login: %d %s", w.Code, w.Body)
 		}
+	})
+}
+
+// TestTransactionAtLaggingNode proves that a node does not refuse a session that it has created with the age that its
+// peers report.
+func TestTransactionAtLaggingNode(t *testing.T) {
+	t.Parallel()
+	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
+		follower := c.Follower()
+		follower.Exec("create table note(a)")
+		release := follower.disk.hang()
+		defer release()
+		for range 3 {
+			c.Leader().Exec("insert into note values(1)")
+			time.Sleep(time.Second)
+		}
+		if follower.DB().Status().Raft.Applied >= c.Leader().DB().Status().Raft.Applied {
+			c.Fatalf("%v does not lag", follower)
+		}
+		client := c.ClientWith(driver.Config{Addresses: []string{follower.Address()}, NoDiscovery: true})
+		c.must(errors.Join(client.Exec("begin"), client.Exec("insert into note values(2)")))
+		release()
+		c.must(client.Exec("commit"))
 	})
 }

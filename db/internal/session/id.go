@@ -27,6 +27,13 @@ func (sv *Server) newSessionID(user string) (id [16]byte) {
 	return withUserHash(user, id)
 }
 
+// awaitsEntriesOf reports whether a session was created after entries that peers have reported and this node has not
+// applied yet. applied is the age of the cluster according to its entries.
+func (sv *Server) awaitsEntriesOf(id [16]byte, applied int64) bool {
+	created := int64(binary.BigEndian.Uint64(id[:8]))
+	return applied < created && created <= sv.clock.Age()
+}
+
 // keySessionID returns the session ID of a write that a user has given a key.
 func keySessionID(user, key string) (id [16]byte) {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%d %s%s", len(user), user, key))

@@ -100,8 +100,10 @@ func (s *Session) enterTransaction(ctx context.Context, b *sqlpb.Begin) (index r
 		return s.takeLock(ctx, b)
 	}
 	// The client can still replace an expired session now, but not after its first statement.
-	if failed := s.store.RefuseExpired(s.id); failed != nil {
-		return 0, failed
+	if !s.server.awaitsEntriesOf(s.id, s.engine.Age()) { // otherwise the leader decides, after it has caught up
+		if failed := s.store.RefuseExpired(s.id); failed != nil {
+			return 0, failed
+		}
 	}
 	s.deferred = b
 	s.setTransacting(true)
