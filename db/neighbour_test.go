@@ -36,7 +36,7 @@ type drillStep struct {
 }
 
 var drillSteps = []drillStep{
-	{name: "readers", pools: []*share.Kind{share.Readers}, isShort: true, run: (*drill).useUpReaders},
+	{name: "readers", pools: []*share.Kind{share.Readers, share.Snapshots}, isShort: true, run: (*drill).useUpReaders},
 	{name: "feeds", pools: []*share.Kind{share.Feeds}, isShort: true, run: (*drill).useUpFeeds},
 	{name: "exports", pools: []*share.Kind{share.Exports}, run: (*drill).useUpExports},
 	{name: "sessions", pools: []*share.Kind{share.Sessions}, run: (*drill).useUpSessions},
@@ -252,16 +252,29 @@ func (d *drill) keepBusy(sessions int, request func() driver.Request) {
 	}
 }
 
+// manyRows returns more rows than the buffers of a connection hold.
+const manyRows = "with recursive c(i) as (select 1 union all select i + 1 from c) select zeroblob(1 << 16) from c"
+
+// takeReaders occupies all readers, with as many transactions as possible and with results that are not read.
+func (d *drill) takeReaders(of *driver.Connector) {
+	for range 3 * drillReaders / 4 {
+		d.must("a snapshot of the neighbour", d.session(of).BeginTransaction(d.ctx, driver.TxOptions{ReadOnly: true}))
+	}
+	for range drillReaders / 4 {
+		_, err := d.session(of).Execute(d.ctx, driver.Request{SQL: manyRows})
+		d.must("a reader of the neighbour", err)
+	}
+}
+
 func (d *drill) useUpReaders() {
 	pin := func(of *driver.Connector) error {
 		ctx, cancel := context.WithTimeout(d.ctx, time.Second)
 		defer cancel()
 		return d.session(of).BeginTransaction(ctx, driver.TxOptions{ReadOnly: true})
 	}
-	for range drillReaders {
-		d.must("a reader of the neighbour", pin(d.shop))
-	}
-	d.refused(pin(d.shop), share.Readers)
+	d.takeReaders(d.shop)
+	d.refused(pin(d.shop), share.Snapshots)
+	d.refused(d.within(time.Second, d.session(d.shop), driver.Request{SQL: manyRows}), share.Readers)
 	d.must("a read-only transaction", pin(d.blog))
 }
 
@@ -406,9 +419,7 @@ func (d *drill) useUpTrials() {
 	conn := d.session(d.shop)
 	d.must("a heavy request", d.within(time.Second, conn, heavy))
 	atLeader := newConnector(d, d.nodes[d.leader()], driver.Config{Token: d.tokens["shop"]})
-	for range drillReaders {
-		d.must("a reader of the neighbour", d.session(atLeader).BeginTransaction(d.ctx, driver.TxOptions{ReadOnly: true}))
-	}
+	d.takeReaders(atLeader)
 	d.keepBusy(2, func() driver.Request { return heavy })
 	time.Sleep(time.Second)
 	d.refused(d.within(time.Second, conn, heavy), share.Trials)

@@ -21,6 +21,8 @@ type TxOptions struct {
 
 	// lazy is set for TxLockLazy, and standIn for txLockStandIn, each together with Exclusive.
 	lazy, standIn bool
+	// brief is set for a read-only transaction that the driver ends at once.
+	brief bool
 }
 
 // withLock returns the options with a kind of transaction, unless they have one.
@@ -100,7 +102,7 @@ func (c *Conn) beginFrame(ctx context.Context, id uint64, o *TxOptions) *sqlpb.C
 	begin := &sqlpb.Begin{Id: id, ReadOnly: o.ReadOnly, Immediate: o.Immediate, Level: levels[cmp.Or(o.Level, c.level)], MinIndex: c.Index(),
 		TimeoutMs: milliseconds(max(c.busyTimeout, c.connector.config.BusyTimeout)), MaxStalenessMs: milliseconds(c.connector.config.MaxStaleness), SessionValues: c.values,
 		Concurrent: o.Concurrent && !o.ReadOnly, Exclusive: o.Exclusive && !o.ReadOnly, Provisional: !o.ReadOnly,
-		LockTimeoutMs: milliseconds(c.busyTimeout), Adaptable: o.isAdaptable()}
+		LockTimeoutMs: milliseconds(c.busyTimeout), Adaptable: o.isAdaptable(), Brief: o.brief}
 	if c.queued > 0 {
 		begin.LockTimeoutMs = milliseconds(c.lockTimeout() - c.queued)
 	}

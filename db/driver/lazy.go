@@ -107,9 +107,10 @@ func (j *journal) validate(ctx context.Context, snapshot uint64) error {
 
 // lastEntry takes the write lock for the open transaction, and returns the index of the last entry of its database.
 func (c *Conn) lastEntry(ctx context.Context) (uint64, error) {
-	// At this level, the answer waits for the commits of earlier transactions.
+	// At this level, a result that no snapshot can reproduce waits for the commits of earlier transactions.
 	results, err := c.executePacked(ctx, packedRequest{
-		statements: []*sqlpb.Statement{{Sql: "SELECT 1"}}, level: LevelLinearizable, single: true, reads: true,
+		statements: []*sqlpb.Statement{{Sql: "SELECT random()"}}, level: LevelLinearizable,
+		single: true, reads: true,
 	})
 	if err != nil {
 		return 0, err
@@ -119,7 +120,7 @@ func (c *Conn) lastEntry(ctx context.Context) (uint64, error) {
 	}
 	// Only a snapshot has an index that the writes of other databases do not change.
 	reader := &Conn{connector: c.connector, database: c.database}
-	err = reader.begin(ctx, TxOptions{ReadOnly: true, Level: LevelLinearizable})
+	err = reader.begin(ctx, TxOptions{ReadOnly: true, Level: LevelLinearizable, brief: true})
 	return reader.tx.snapshot, cmp.Or(err, reader.Close())
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/engine/read"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/sqltext"
@@ -179,6 +180,9 @@ func (s *Session) pinSnapshot(ctx context.Context, b *sqlpb.Begin) (raft.Index, 
 	}
 	if failed != nil {
 		return 0, failed
+	}
+	if !b.Brief {
+		ctx = read.KeptByClient(ctx)
 	}
 	pin, failed := s.takePin(ctx, s.engine.DecodeSessionValues(b.SessionValues))
 	if failed != nil {

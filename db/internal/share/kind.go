@@ -13,6 +13,9 @@ type Kind struct {
 // The pools of a node.
 var (
 	Readers = &Kind{"readers", "concurrent reads", "sql.max_readers", func(size int64) (int64, int64) { return 4, size }}
+	// Snapshots are the part of the readers that transactions may keep.
+	Snapshots = &Kind{"snapshots", "readers for read-only transactions", "three quarters of sql.max_readers",
+		func(size int64) (int64, int64) { return 3, size }}
 	// Turns have no reserve, which would take the core of the applier. They last milliseconds, so their rotation is the share.
 	Turns            = &Kind{"turns", "turns to compute", "", func(int64) (int64, int64) { return 0, 0 }}
 	Compilations     = &Kind{"compilations", "compilations", "", func(size int64) (int64, int64) { return 1, size }}
@@ -27,4 +30,6 @@ var (
 )
 
 // Kinds contains all pools. Tests compare it with the manual, and use up each of them.
-var Kinds = []*Kind{Readers, Turns, Compilations, LongCompilations, Trials, Writes, Feeds, Exports, Sessions, TemporarySpace}
+var Kinds = []*Kind{
+	Readers, Snapshots, Turns, Compilations, LongCompilations, Trials, Writes, Feeds, Exports, Sessions, TemporarySpace,
+}

@@ -1281,7 +1281,10 @@ type Begin struct {
 	LockTimeoutMs uint32 `protobuf:"varint,13,opt,name=lock_timeout_ms,json=lockTimeoutMs,proto3" json:"lock_timeout_ms,omitempty"`
 	// adaptable lets the setting sql.transactions=always-concurrent override immediate and exclusive: the transaction is
 	// then concurrent, and provisional also applies at the level linearizable. Relays do not set it.
-	Adaptable     bool `protobuf:"varint,14,opt,name=adaptable,proto3" json:"adaptable,omitempty"`
+	Adaptable bool `protobuf:"varint,14,opt,name=adaptable,proto3" json:"adaptable,omitempty"`
+	// brief, with read_only, promises that the client ends the transaction without waiting for anything. It may then use
+	// the readers that other transactions must leave to single reads.
+	Brief         bool `protobuf:"varint,15,opt,name=brief,proto3" json:"brief,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1410,6 +1413,13 @@ func (x *Begin) GetLockTimeoutMs() uint32 {
 func (x *Begin) GetAdaptable() bool {
 	if x != nil {
 		return x.Adaptable
+	}
+	return false
+}
+
+func (x *Begin) GetBrief() bool {
+	if x != nil {
+		return x.Brief
 	}
 	return false
 }
@@ -2391,7 +2401,7 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x0esession_values\x18\f \x01(\v2\x1b.rsqld.sql.v1.SessionValuesR\rsessionValues\x12\x14\n" +
 	"\x05heavy\x18\r \x01(\bR\x05heavy\x12\x10\n" +
 	"\x03key\x18\x0e \x01(\tR\x03key\x12\"\n" +
-	"\facknowledged\x18\x0f \x01(\bR\facknowledged\"\xf0\x03\n" +
+	"\facknowledged\x18\x0f \x01(\bR\facknowledged\"\x86\x04\n" +
 	"\x05Begin\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tread_only\x18\x02 \x01(\bR\breadOnly\x12)\n" +
@@ -2410,7 +2420,8 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\fwrites_first\x18\v \x01(\bR\vwritesFirst\x12\x1c\n" +
 	"\texclusive\x18\f \x01(\bR\texclusive\x12&\n" +
 	"\x0flock_timeout_ms\x18\r \x01(\rR\rlockTimeoutMs\x12\x1c\n" +
-	"\tadaptable\x18\x0e \x01(\bR\tadaptable\"I\n" +
+	"\tadaptable\x18\x0e \x01(\bR\tadaptable\x12\x14\n" +
+	"\x05brief\x18\x0f \x01(\bR\x05brief\"I\n" +
 	"\x06Commit\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x1d\n" +

@@ -942,6 +942,16 @@ func (m *Begin) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Brief {
+		i--
+		if m.Brief {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x78
+	}
 	if m.Adaptable {
 		i--
 		if m.Adaptable {
@@ -2296,6 +2306,9 @@ func (m *Begin) SizeVT() (n int) {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.LockTimeoutMs))
 	}
 	if m.Adaptable {
+		n += 2
+	}
+	if m.Brief {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -5131,6 +5144,26 @@ func (m *Begin) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Adaptable = bool(v != 0)
+		case 15:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Brief", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Brief = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -33,6 +34,28 @@ type Pin struct {
 	reader *reader
 	// releaseErr is the error of releasing the snapshot after a timeout.
 	releaseErr error
+	// unreserve returns the unit of Limits.Snapshots, if the snapshot has one.
+	unreserve func()
+}
+
+type keptKey struct{}
+
+// KeptByClient returns the context for a Pin that lasts until a client ends it. Only such snapshots count in
+// Limits.Snapshots.
+func KeptByClient(ctx context.Context) context.Context {
+	return context.WithValue(ctx, keptKey{}, true)
+}
+
+// reserve takes a unit of Limits.Snapshots if a Pin needs one.
+func (pool *Pool) reserve(ctx context.Context) (unreserve func(), err error) {
+	if ctx.Value(keptKey{}) == nil {
+		return func() {}, nil
+	}
+	snapshots, user := pool.source.Limits.Snapshots, share.UserOf(ctx)
+	if err := snapshots.Wait(ctx, user); err != nil {
+		return nil, fmt.Errorf("%w: %w; %w", ErrReadersBusy, context.Cause(ctx), err)
+	}
+	return func() { snapshots.Free(user, 1) }, nil
 }
 
 // Pin creates a snapshot of the database for a session, see Engine.Pin.
@@ -40,11 +63,16 @@ func (pool *Pool) Pin(ctx context.Context, v model.SessionValues) (*Pin, error) 
 	if err := pool.source.Refusal(); err != nil {
 		return nil, err
 	}
-	reader, err := pool.acquire(ctx)
+	unreserve, err := pool.reserve(ctx)
 	if err != nil {
 		return nil, err
 	}
-	p := &Pin{pool: pool, session: v, reader: reader}
+	reader, err := pool.acquire(ctx)
+	if err != nil {
+		unreserve()
+		return nil, err
+	}
+	p := &Pin{pool: pool, session: v, reader: reader, unreserve: unreserve}
 	if err := reader.exclusively(p.begin); err != nil {
 		return nil, errors.Join(fmt.Errorf("taking a snapshot: %w", err), p.release())
 	}
@@ -130,5 +158,6 @@ func (p *Pin) release() error {
 		return nil
 	}
 	p.reader = nil
+	defer p.unreserve()
 	return p.pool.release(reader)
 }

@@ -50,6 +50,8 @@ type Source struct {
 // With a single limit, slow clients could block all other reads unless the pool were very large.
 type Limits struct {
 	Slots, Turns *share.Pool
+	// Snapshots limits the slots that transactions keep. Their programs may need further reads before they end them.
+	Snapshots *share.Pool
 	// Short and Long limit the short and the long statements that are compiled at the same time.
 	Short, Long *share.Pool
 	// Temp limits the bytes of temporary files on Disk.
@@ -74,7 +76,8 @@ func NewLimits(maxReaders int, maxTempBytes int64, d *files.Disk, m *memory.Budg
 		Long:  share.New(share.LongCompilations, spareCores),
 		Temp:  share.New(share.TemporarySpace, maxTempBytes),
 		Disk:  d, Memory: m, Timeout: timeout,
-		lastCore: lastCore{turns: turns - spareCores},
+		Snapshots: share.New(share.Snapshots, int64(max(1, 3*maxReaders/4))),
+		lastCore:  lastCore{turns: turns - spareCores},
 	}
 }
 
