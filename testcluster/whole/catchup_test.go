@@ -93,8 +93,11 @@ func TestTransactionAtLaggingNode(t *testing.T) {
 		if follower.DB().Status().Raft.Applied >= c.Leader().DB().Status().Raft.Applied {
 			c.Fatalf("%v does not lag", follower)
 		}
-		client := c.ClientWith(driver.Config{Addresses: []string{follower.Address()}, NoDiscovery: true})
+		client := c.ClientWith(driver.Config{NoDiscovery: true}, follower.number)
 		c.must(errors.Join(client.Exec("begin"), client.Exec("insert into note values(2)")))
+		if client.conn.Node() != uint64(follower.number) {
+			c.Errorf("the client has left %v", follower)
+		}
 		release()
 		c.must(client.Exec("commit"))
 	})

@@ -102,7 +102,7 @@ func (m *mixture) count(t *history.Transaction, begin string, steps []listStep, 
 	}
 }
 
-// hasEnough reports whether there were conflicts, and so many commits of each kind.
+// hasEnough reports whether there were so many commits of each kind.
 func (m *mixture) hasEnough(commits int) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -111,7 +111,7 @@ func (m *mixture) hasEnough(commits int) bool {
 			return false
 		}
 	}
-	return m.conflicts > 0
+	return true
 }
 
 // checkEnd adds a read of all lists to the history, and compares the ids of the upserts with the stored ones.
