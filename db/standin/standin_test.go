@@ -71,7 +71,8 @@ func TestCommand(t *testing.T) {
 
 func TestDefaults(t *testing.T) {
 	c, err := configOf("rsqld://h")
-	if err != nil || c.Level != rsqld.LevelLinearizable || c.TxLock != "standin" || *c.ForeignKeys || !c.RepeatTransactions {
+	if err != nil || c.Level != rsqld.LevelLinearizable || c.TxLock != "standin" || *c.ForeignKeys ||
+		!c.RepeatTransactions {
 		t.Errorf("the defaults are %+v (%v)", c, err)
 	}
 	if c, err := configOf("rsqld://h?repeat_transactions=false&level=session"); err != nil || c.RepeatTransactions || c.Level != "session" {

@@ -149,7 +149,8 @@ func TestOverlappingImmediatesSurviveFailover(t *testing.T) {
 		first := c.ClientWith(standIn, c.Follower().number)
 		clients := []*Client{first, first.Sibling()}
 		for i, client := range clients {
-			c.must(errors.Join(client.Exec("begin immediate"), client.Exec(fmt.Sprintf("insert into note values(%d)", i))))
+			c.must(client.Exec("begin immediate"))
+			c.must(client.Exec(fmt.Sprintf("insert into note values(%d)", i)))
 		}
 		c.Leader().Kill()
 		for _, client := range clients {
@@ -158,18 +159,18 @@ func TestOverlappingImmediatesSurviveFailover(t *testing.T) {
 	})
 }
 
-// TestMigrationsIfAlwaysConcurrent runs the statements of migration tools while other transactions write to their table.
+// TestMigrationsIfAlwaysConcurrent runs the statements of migration tools while others write to their table.
 func TestMigrationsIfAlwaysConcurrent(t *testing.T) {
 	t.Parallel()
 	const version, record = "select max(id) from version", "insert into version values(null)"
-	rebuild := []string{"create table fresh(id integer primary key, a, b)", "insert into fresh(id, a) select id, a from item",
-		"drop table item", "alter table fresh rename to item"}
+	rebuild := []string{"create table fresh(id integer primary key, a, b)",
+		"insert into fresh(id, a) select id, a from item", "drop table item", "alter table fresh rename to item"}
 	migrations := map[string][][]string{
 		"gorm":           {{"begin", "select sql from sqlite_master where name = 'item'"}, rebuild},
 		"goose":          {{"begin", "alter table item add column c", "update item set c = a", record}},
 		"golang-migrate": {{"begin", "create index by_a on item(a); update item set b = 1; drop index by_a"}},
-		"Knex": {{"begin immediate", version, record, "pragma defer_foreign_keys=on", "pragma table_info(item)"}, rebuild,
-			{"pragma foreign_key_check", "pragma user_version = 1"}},
+		"Knex": {{"begin immediate", version, record, "pragma defer_foreign_keys=on", "pragma table_info(item)"},
+			rebuild, {"pragma foreign_key_check", "pragma user_version = 1"}},
 		"rows first": {{"begin exclusive", "update item set b = 2", "select count(*) from item"}, rebuild},
 	}
 	Run(t, Options{Configure: keepPower}, func(c *Cluster) {

@@ -10,7 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/driver"
 )
 
-// TestSnapshotsLeaveReaders proves that transactions with snapshots cannot stop the reads on which their end may depend.
+// TestSnapshotsLeaveReaders proves that transactions with snapshots cannot stop the reads that their end may need.
 func TestSnapshotsLeaveReaders(t *testing.T) {
 	t.Parallel()
 	const readers = 4
@@ -51,8 +51,8 @@ func TestSnapshotsLeaveReaders(t *testing.T) {
 	})
 }
 
-// TestLazyWriteSeesPendingCommit proves that a commit that is still being replicated counts as a write after a read that
-// the driver cannot repeat.
+// TestLazyWriteSeesPendingCommit proves that a commit that is still being replicated counts as a write after a
+// read that the driver cannot repeat.
 func TestLazyWriteSeesPendingCommit(t *testing.T) {
 	t.Parallel()
 	Run(t, Options{Configure: keepPower}, func(c *Cluster) {

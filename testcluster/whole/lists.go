@@ -122,7 +122,9 @@ func (r *request) listTransaction(ctx context.Context, t *history.Transaction, s
 }
 
 // listTransactionWith is listTransaction with a given first statement.
-func (r *request) listTransactionWith(ctx context.Context, t *history.Transaction, begin string, steps []listStep) error {
+func (r *request) listTransactionWith(
+	ctx context.Context, t *history.Transaction, begin string, steps []listStep,
+) error {
 	t.Client += ", " + begin
 	if _, err := r.execute(ctx, driver.Request{SQL: begin}); err != nil {
 		return err

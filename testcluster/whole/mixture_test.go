@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// recordTables is the number of tables whose lists grow by upserts. The first shared lists of all tables are those of
-	// all clients, and each client has as many of its own.
+	// recordTables is the number of tables whose lists grow by upserts. All clients use the first sharedLists
+	// lists, and each has as many of its own.
 	recordTables, sharedLists = 3, 5
 	// longTransaction is the number of statements of a long transaction.
 	longTransaction = 50
@@ -48,8 +48,8 @@ func (m *mixture) step(r *request, list int) listStep {
 	s.sql = "select group_concat(value) from (select value " + rows + " order by place)"
 	if appends {
 		s.Kind, s.Value, s.rows = history.Append, r.ledger.newValue(), new([][]any)
-		s.sql = fmt.Sprintf("insert into record%d(list, value, place) values(%d, %d, (select count(*) %s)) %s returning id",
-			table, list, s.Value, rows, upsertClauses[r.random.IntN(len(upsertClauses))])
+		s.sql = fmt.Sprintf("insert into record%d(list, value, place) values(%d, %d, (select count(*) %s)) "+
+			"%s returning id", table, list, s.Value, rows, upsertClauses[r.random.IntN(len(upsertClauses))])
 	}
 	return s
 }
@@ -141,8 +141,8 @@ func (m *mixture) checkEnd(clients int) {
 	}
 }
 
-// TestMixture proves that single writes and exclusive and concurrent transactions are strictly serializable together, with
-// upserts and long transactions, under always-concurrent and while the leader fails.
+// TestMixture proves that single writes and exclusive and concurrent transactions are strictly serializable together,
+// with upserts and long transactions, under always-concurrent and while the leader fails.
 func TestMixture(t *testing.T) {
 	t.Parallel()
 	const clients = 6
@@ -164,7 +164,8 @@ func TestMixture(t *testing.T) {
 			client := users[number]
 			client.requests++
 			name := fmt.Sprintf("%s_%d", client.name, client.requests)
-			r := &request{Client: client, kind: Lists, name: name, begun: time.Now(), random: generator(*firstSeed, name)}
+			r := &request{Client: client, kind: Lists, name: name, begun: time.Now(),
+				random: generator(*firstSeed, name)}
 			m.transact(ctx, r, number)
 		})
 		commits := sized(4, 30)
