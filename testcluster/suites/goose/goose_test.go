@@ -52,7 +52,8 @@ DROP INDEX g_name;
 
 func open(t *testing.T) *sql.DB {
 	t.Helper()
-	db, err := sql.Open("rsqld", os.Getenv("RSQLD_DSN"))
+	// At the level session, a program may read an older version than another one has recorded.
+	db, err := sql.Open("rsqld", os.Getenv("RSQLD_DSN")+"&level=linearizable")
 	if err != nil {
 		t.Fatal(err)
 	}
