@@ -37,8 +37,9 @@ func Newest() (*Hooks, error) { return newest, errNewest }
 func (h *Hooks) Set(f Functions) { h.current.Store(&f) }
 
 // journalMemory is the size in bytes up to which the journal of savepoints stays in memory. SQLite's default holds 15
-// pages, and a transaction with more pays four system calls for each of them whenever it is undone and repeated.
-const journalMemory = int32(256 << 10)
+// pages, and a transaction with more pays four system calls for each of them whenever it is undone and repeated. It
+// must be less than 128 KiB: SQLite moves it to the file in one call, and its VFS for Unix takes more for a full disk.
+const journalMemory = int32(127 << 10)
 
 // Install installs hooks in a library that was not used yet, with its sqlite3_config and sqlite3_test_control.
 func Install(config, testControl func(tls *libc.TLS, op int32, args uintptr) int32) (*Hooks, error) {
