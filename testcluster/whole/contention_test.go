@@ -66,6 +66,12 @@ func TestConflictRates(t *testing.T) {
 			_, err := c.within(ctx, c.conn.Commit, concurrent, "insert into pot(n) values(1) on conflict do nothing")
 			return err
 		}},
+		{"inserts with and without reserved ids", 1, 0, func(ctx context.Context, c *Client, r *rand.Rand) error {
+			const upsert = " on conflict (id) do update set n = n returning id" // as gorm saves the children of a row
+			values := []string{"(null, 1)", "(1, 0), (null, 1)"}[r.IntN(2)]
+			_, err := c.within(ctx, c.conn.Commit, concurrent, "insert into pot values"+values+upsert)
+			return err
+		}},
 	} {
 		Start(t, Options{Configure: keepPower}, func(c *Cluster) {
 			admin := c.Admin()
@@ -159,6 +165,39 @@ func TestGapsForAutomaticIDs(t *testing.T) {
 				c.Errorf("round %d: got %v", i, err)
 			}
 		}
+	})
+}
+
+// TestInsertThatTakesIDsWaits proves that an insert takes a reserved id only once, even if it always commits first.
+func TestInsertThatTakesIDsWaits(t *testing.T) {
+	t.Parallel()
+	Start(t, Options{Nodes: 1, Configure: keepPower}, func(c *Cluster) {
+		reserving, taking := c.Client(), c.Client()
+		c.must(reserving.Exec("create table note(id integer primary key autoincrement)"))
+		for round := range 3 {
+			c.must(reserving.Exec(concurrent + "; insert into note default values"))
+			took := meanwhile(func() error {
+				_, err := taking.within(c.Context(), taking.conn.Commit, concurrent, "insert into note select null")
+				return err
+			})
+			time.Sleep(promptly)
+			if err := reserving.Exec("commit"); isConflict(err) != (round == 0) || isConflict(err) != (err != nil) {
+				c.Errorf("round %d: got %v", round, err)
+			}
+			c.must(took())
+		}
+	})
+}
+
+// TestReadersThatRollBackOverlap proves that a text is known after any end of its transaction.
+func TestReadersThatRollBackOverlap(t *testing.T) {
+	t.Parallel()
+	Start(t, Options{Nodes: 1, Configure: keepPower}, func(c *Cluster) {
+		first, second := c.Client(), c.Client()
+		read := func(client *Client) error { return errors.Join(client.Exec(concurrent), client.Exec("select n from pot")) }
+		c.must(errors.Join(first.Exec("create table pot(n)"), read(first), first.Exec("rollback")))
+		time.Sleep(promptly)
+		c.atOnce("two reads", func() error { return errors.Join(read(first), read(second)) })
 	})
 }
 

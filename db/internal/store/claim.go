@@ -39,7 +39,8 @@ func (st *Store) claimForScript(ctx context.Context, statements []*sqlpb.Stateme
 	}
 	deadline := guardDeadline(ctx, guardLease)
 	for _, s := range statements[:min(len(statements), txn.MaxObserved)] {
-		if sqltext.First(s.Sql).Is("update", "delete") && st.guards.requestSingle(c, labelOf(s), s.Sql) {
+		writes := sqltext.First(s.Sql).Is("insert", "replace", "update", "delete")
+		if writes && st.guards.requestSingle(c, labelOf(s), s.Sql) {
 			st.guards.wait(ctx, c, deadline)
 		}
 	}

@@ -75,21 +75,15 @@ type claimant struct {
 	hasEnded bool
 }
 
-// noteConflict makes the text of a label claim its rows from now on.
+// noteConflict records that the text of a label has had a conflict, or has caused one. It ignores the zero Label.
 func (gs *guards) noteConflict(l txn.Label) {
+	if l == (txn.Label{}) {
+		return
+	}
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
 	if h := gs.habits.byText[l.Text]; h != nil {
 		h.hasConflicted = true
-	}
-}
-
-// noteCommit records that the texts of a transaction have shown what follows them.
-func (gs *guards) noteCommit(c *claimant) {
-	gs.mu.Lock()
-	defer gs.mu.Unlock()
-	for _, e := range c.history {
-		e.habit.isKnown = true
 	}
 }
 
@@ -118,7 +112,8 @@ func (gs *guards) requestSingle(c *claimant, l label, text string) (mustWait boo
 	if g == nil {
 		return false
 	}
-	own := access{writes: gs.habits.of(l, text).access.writes}
+	own, _, _ := gs.habits.of(l, text).needs()
+	own.reads = nil
 	return gs.add(&claim{c, g, nil, own, own})
 }
 
@@ -268,6 +263,9 @@ func (gs *guards) release(c *claimant) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
 	c.endWait()
+	for _, e := range c.history {
+		e.habit.isKnown = true
+	}
 	for _, x := range c.claims {
 		g := x.guard
 		i := slices.Index(g.held, x)

@@ -76,10 +76,7 @@ func (p *player) waits(text string, row int) *player {
 
 func (p *player) isWaiting() bool { return p.awaited.Load() != nil }
 
-func (p *player) commit() {
-	p.contest.noteCommit(&p.claimant)
-	p.contest.release(&p.claimant)
-}
+func (p *player) commit() { p.contest.release(&p.claimant) }
 
 // The second statement waits for the transaction of the first, after each of taught has committed.
 func TestWhoWaits(t *testing.T) {
@@ -111,6 +108,7 @@ func TestWhoWaits(t *testing.T) {
 		{"increments that return their value", [][]string{{takeN}}, takeN, takeN, true},
 		{"increments before a read", [][]string{{addN, readN}}, addN, addN, true},
 		{"deletions", [][]string{{remove}}, remove, remove, true},
+		{"an insert after a read of the table", nil, "select %d, * from pot", insert, false},
 		{"inserts before a read", [][]string{{insert, readN}}, insert, insert, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -142,6 +140,7 @@ func TestConflictMakesTextClaim(t *testing.T) {
 	}
 	c.begin().passes(readN, 1).passes(insert, 1)
 	c.begin().passes(readN, 1).waits(insert, 2)
+	c.begin().waits("insert into pan values(%d)", 3)
 	c.begin().waits(writeN, 1)
 	c.begin().waits(readN, 1) // readers do not starve the writer
 }

@@ -4,8 +4,11 @@ import "slices"
 
 // SQL for SQLite has no FOR UPDATE, so the leader infers it. If a transaction reads a column and later writes it, or
 // the other way round, the text of the earlier statement claims that column for both from then on. Otherwise two
-// transactions would both pass that statement, and then wait for each other. A text that no transaction has committed
-// yet claims all its columns for both.
+// transactions would both pass that statement, and then wait for each other. A text that is not known yet claims all
+// its columns for both.
+//
+// An insert has a guard of its own, which stands for the next id of its table. Every insert changes that id. But only
+// one that gets no reserved id depends on it, which its first conflict shows.
 
 // habit is what the leader knows about a text. All fields are guarded by guards.mu.
 type habit struct {
@@ -14,7 +17,7 @@ type habit struct {
 	access  access
 	// reused contains the columns of access with which a later statement of the same transaction has collided.
 	reused columns
-	// isKnown reports that a transaction with the text has committed, and hasConflicted that it has had a conflict.
+	// isKnown reports that a transaction with the text has ended, and hasConflicted that noteConflict was called.
 	isKnown, hasConflicted bool
 }
 
@@ -22,8 +25,10 @@ type habit struct {
 // false if it claims nothing.
 func (h *habit) needs() (a access, guess columns, ok bool) {
 	switch {
-	case h.inserts: // its guard stands for the next id, which only inserts without reserved ids compete for
-		return access{allColumns, allColumns}, nil, h.hasConflicted
+	case h.inserts && h.hasConflicted:
+		return access{allColumns, allColumns}, nil, true
+	case h.inserts:
+		return access{writes: allColumns}, nil, true
 	case !h.isKnown && len(h.access.writes) == 0:
 		return h.access, h.access.reads, true
 	case !h.isKnown:
@@ -60,7 +65,11 @@ type executed struct {
 // add learns from the next statement of the transaction.
 func (y *history) add(next *habit) {
 	for i, earlier := range *y {
-		if h := earlier.habit; h.table == next.table && !h.inserts && h != next && h.access.collides(next.access) {
+		switch h := earlier.habit; {
+		case h.table != next.table, h == next:
+		case h.inserts:
+			h.hasConflicted = h.hasConflicted || next.inserts && next.hasConflicted
+		case h.access.collides(next.access):
 			h.reused, (*y)[i].isReused = h.reused.union(h.access.collisions(next.access)), true
 		}
 	}

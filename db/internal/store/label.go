@@ -73,6 +73,9 @@ func labelOf(s *sqlpb.Statement) (l label) {
 		}
 		previous = t
 	}
+	if l.Inserts {
+		l.Rows = 1 // unlike those of a read of the whole table
+	}
 	l.Rows = model.Mix(l.table, l.Rows)
 	return l
 }

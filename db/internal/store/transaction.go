@@ -97,6 +97,7 @@ func (st *Store) Begin(ctx context.Context, term raft.Term, owner Owner, o Begin
 	st.life.Go(func() {
 		t.supervise()
 		st.open.CompareAndDelete(owner, t)
+		st.guards.noteConflict(txn.Displacing(t.body))
 		leave()
 	})
 	if o.Immediate {
@@ -181,9 +182,6 @@ func (t *Tx) Commit(ctx context.Context, seq uint64) (raft.Index, *fault.Error) 
 		return 0, failed
 	}
 	defer t.noteContention()
-	if !t.isExclusive {
-		st.guards.noteCommit(&t.claimant)
-	}
 	if steps == nil { // disclose has confirmed all that it has read
 		return t.Seen(), nil
 	}

@@ -3,7 +3,6 @@ package txn
 import (
 	"time"
 
-	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 )
@@ -26,14 +25,15 @@ func EffortOf(t *Transaction) Effort {
 	return e
 }
 
-func (t *Transaction) beginWrite(step *commandpb.Step) {
-	t.space.text = step.GetStatement().GetSql()
+func (t *Transaction) beginWrite(o *observed) {
+	t.space.text, t.writing = o.step.GetStatement().GetSql(), o.label
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.effort.IsWriting, t.writingSince = true, time.Now()
 }
 
 func (t *Transaction) endWrite(w *writer.Writer) {
+	t.writing = Label{}
 	t.hasRoom(w) // a statement can write much in few steps
 	t.mu.Lock()
 	defer t.mu.Unlock()

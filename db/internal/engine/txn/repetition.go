@@ -180,7 +180,7 @@ func (t *Transaction) repeat(w *writer.Writer, r observed, hash *resultHash) (ui
 		err := w.RepeatRead(r.step.GetStatement(), row)
 		return hash.ofRead(err), err
 	}
-	t.beginWrite(r.step) // other writers may have given it more to do than at first
+	t.beginWrite(&r) // other writers may have given it more to do than at first
 	defer t.endWrite(w)
 	got, err := w.ReplayStatement(r.step.GetStatement(), row)
 	return hash.ofWrite(w, got, err), err

@@ -20,3 +20,12 @@ func SetRequest(t *Transaction, r Request) { t.request = r }
 
 // Conflicting returns the label of the statement whose other result has ended the transaction, or the zero Label.
 func Conflicting(t *Transaction) Label { return t.readSet.conflicting }
+
+// Displacing returns the label of an insert that has taken the reserved id of another transaction, or the zero Label.
+// Any goroutine may call it.
+func Displacing(t *Transaction) Label {
+	if l := t.displacing.Load(); l != nil {
+		return *l
+	}
+	return Label{}
+}

@@ -121,6 +121,9 @@ func (r *ReservedIDs) noteInsert(u sqlite.Update, by *Transaction) {
 	for _, x := range r.open {
 		if x.first <= u.RowID && u.RowID <= x.last && x.owner != by && x.table == u.Table() {
 			x.owner.hasLostID = x.owner.hasLostID || x.autoincrement
+			if by != nil && by.writing.Inserts {
+				by.displacing.Store(new(by.writing))
+			}
 			r.beginGaps(tableKey{x.table, x.owner.readSet.origin})
 		}
 	}

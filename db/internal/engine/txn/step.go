@@ -171,7 +171,7 @@ func (t *Transaction) write(w *writer.Writer, stmt *sqlite.Stmt, step *commandpb
 		o.before = model.SessionValuesOf(w.Conn)
 		o.trees.used, o.trees.written = stmt.Trees()
 	}
-	t.beginWrite(step)
+	t.beginWrite(&o)
 	defer t.endWrite(w)
 	got, err := w.Step(stmt, func() error {
 		return model.Drain(stmt, func() error {

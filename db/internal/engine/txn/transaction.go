@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
@@ -64,6 +65,9 @@ type Transaction struct {
 	readSet            readSet
 	// hasLostID reports that another row has taken a reserved id. It is guarded by the writer's lock.
 	hasLostID bool
+	// writing is the label of the running write, and displacing the result of Displacing.
+	writing    Label
+	displacing atomic.Pointer[Label]
 	// base is the hash of the result chain of the state on which the statements have run last, if hasBase is set. basis
 	// is the last entry of that state, or nil if it is known to be applied.
 	hasBase bool
