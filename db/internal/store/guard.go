@@ -112,9 +112,10 @@ func (gs *guards) requestSingle(c *claimant, l label, text string) (mustWait boo
 	if g == nil {
 		return false
 	}
-	own, _, _ := gs.habits.of(l, text).needs()
+	h := gs.habits.of(l, text)
+	own, _, _ := h.needs()
 	own.reads = nil
-	return gs.add(&claim{c, g, nil, own, own})
+	return gs.add(&claim{c, g, h, own, own})
 }
 
 func (gs *guards) guardOf(rows uint64) *guard {
@@ -135,14 +136,12 @@ func (gs *guards) add(x *claim) (mustWait bool) {
 	if slices.ContainsFunc(g.held, x.isWithin) {
 		return false
 	}
-	places := []int{len(g.queue)}
-	if len(c.claims) > 0 {
-		// It precedes those for which nobody can wait. That shortens the chains of waiters, and so avoids deadlocks.
-		isFirstClaim := func(other *claim) bool { return len(other.by.claims) == 1 }
-		if i := slices.IndexFunc(g.queue, isFirstClaim); i >= 0 {
-			places[0] = i
-		}
-		places = append(places, 0) // a waiter may wait for it
+	// A transaction that holds rows precedes those that hold none. That shortens the chains of waiters, and so avoids
+	// deadlocks. If a waiter before it waits for it, it takes the first place.
+	places := []int{len(g.queue), 0}
+	holdsNone := func(other *claim) bool { return !other.by.holdsRows() }
+	if c.holdsRows() && slices.ContainsFunc(g.queue, holdsNone) {
+		places[0] = slices.IndexFunc(g.queue, holdsNone)
 	}
 	c.claims = append(c.claims, x)
 	for _, place := range places {
@@ -159,6 +158,11 @@ func (gs *guards) add(x *claim) (mustWait bool) {
 	}
 	g.held = append(g.held, x)
 	return false
+}
+
+// holdsRows reports whether c was granted a claim, except those of inserts, for which others seldom wait.
+func (c *claimant) holdsRows() bool {
+	return slices.ContainsFunc(c.claims, func(x *claim) bool { return !x.habit.inserts && x != c.awaited.Load() })
 }
 
 // isWithin reports whether a claim that is held makes x unnecessary.

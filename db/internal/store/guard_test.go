@@ -149,7 +149,7 @@ func TestDeadlockContinues(t *testing.T) {
 	c := &contest{t: t}
 	c.teach(readN, writeN)
 	a, b, last := c.begin().passes(readN, 0), c.begin().passes(readN, 1), c.begin().passes(readN, 2)
-	newcomer := c.begin().waits(readN, 2)
+	newcomer := c.begin().passes("insert into pan values(%d)", 1).waits(readN, 2)
 	a.waits(readN, 1)
 	b.waits(readN, 2)
 	last.passes(writeN, 2).passes(readN, 0).commit()
