@@ -1,12 +1,12 @@
 // Package snapshot creates page-exact copies of a database and assembles them on other nodes.
 //
-// A copy is read in one read transaction, page by page through sqlite_dbpage (sqlite.org/dbpage.html), while the writer
-// continues. It is written to a separate file, so the transaction does not wait for the slowest receiver: an open read
-// transaction prevents SQLite from reusing its write-ahead log. Page-exact means that rowids, free pages and the layout
-// of B-trees are those of the source. SQLite's choices that depend on them (the next rowid, query plans) therefore
-// remain equal on all replicas. A logical copy or VACUUM INTO would not guarantee that.
+// An Image reads content that does not change while the writer continues, such as a frozen database (Of), or a copy in
+// a separate file (Take, Compose). It keeps no read transaction, which would prevent SQLite from reusing its write-ahead
+// log. Page-exact means that rowids, free pages and the layout of B-trees are those of the source. SQLite's choices that
+// depend on them (the next rowid, query plans) therefore remain equal on all replicas. A logical copy or VACUUM INTO
+// would not guarantee that.
 //
-//	Take ──> Image ── Manifest, Source ──> (transport) ──> Incoming ── complete, verified, synced ──> the engine installs it
+//	Of ────> Image ── Manifest, Source ──> (transport) ──> Incoming ── complete, verified, synced ──> the engine installs it
 //	                                                          ^ earlier transfers (Arrivals), this node's own database
 //
 // A Manifest contains the raft entry of the copy and the SHA-256 of each chunk of 1 MiB. The hash is the identity of a

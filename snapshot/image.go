@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -9,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -25,11 +28,44 @@ const (
 // outgoingPattern matches the files of images. Clean removes all matching files.
 const outgoingPattern = "outgoing-*.sqlite"
 
-// Image is a copy of a database at one raft entry, in a separate file. It implements raft.SnapshotReader. Its methods
-// may be called concurrently.
+// Image is the content of a database at one raft entry. It implements raft.SnapshotReader. Its methods may be called
+// concurrently.
 type Image struct {
+	// content is nil if the Image began as a copy. dir is the directory for a later one.
+	content Content
+	dir     string
+	// file is the copy, or nil. copying is held while Path makes it.
 	file     *os.File
+	copying  sync.Mutex
 	manifest Manifest
+	// hasFailed is the result of HasFailed.
+	hasFailed atomic.Bool
+}
+
+// Content is bytes that do not change, but that may cease to be readable.
+type Content interface {
+	io.ReaderAt
+	io.Closer
+}
+
+// Of returns an Image of content with a size, without a copy. It reads the content once for the manifest. The Image owns
+// the content, and after an error it is closed. Only Path uses dir.
+func Of(
+	ctx context.Context, dir string, cluster [16]byte, base raft.Base, content Content, size int64,
+) (*Image, error) {
+	i := &Image{content: content, dir: dir, manifest: Manifest{Cluster: cluster}}
+	m, chunk := &i.manifest, make([]byte, min(size, ChunkSize))
+	m.Base, m.Size, m.Chunks = base, size, make([]Hash, Behind(size)/ChunkSize)
+	err := m.Check()
+	for n := 0; n < len(m.Chunks) && err == nil; n++ {
+		offset, length := m.Extent(n)
+		_, err = io.ReadFull(io.NewSectionReader(content, offset, int64(length)), chunk[:length])
+		m.Chunks[n], err = sha256.Sum256(chunk[:length]), cmp.Or(context.Cause(ctx), err)
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("reading the databases for a snapshot: %w", err), content.Close())
+	}
+	return i, nil
 }
 
 // Take copies the database of a connection to a new file in dir. It calls base within the read transaction to get the
@@ -110,7 +146,8 @@ func (i *Image) pace(ctx context.Context) error {
 	}
 }
 
-// Append appends other content of size bytes after the database, at Behind. It must be called before the Image is used.
+// Append appends other content of size bytes after the database, at Behind. It must be called before the Image is used,
+// which must be a copy.
 func (i *Image) Append(ctx context.Context, content io.Reader, size int64) error {
 	chunk := make([]byte, ChunkSize)
 	if last := i.manifest.Size % ChunkSize; last > 0 {
@@ -148,11 +185,38 @@ func (i *Image) Meta() raft.SnapshotMeta { return i.manifest.SnapshotMeta }
 // Manifest returns the manifest, which the caller must not modify.
 func (i *Image) Manifest() *Manifest { return &i.manifest }
 
-// Path returns the path of the file, which Close removes.
-func (i *Image) Path() string { return i.file.Name() }
+// Path returns the path of a file with the content, which Close removes. An Image of Of writes that copy at the first
+// call, and returns an empty path if that fails.
+func (i *Image) Path() string {
+	i.copying.Lock()
+	defer i.copying.Unlock()
+	if i.file == nil {
+		whole, err := Compose(context.Background(), i.dir, i.manifest.Cluster, i.manifest.Base, func(to io.Writer) error {
+			_, err := io.Copy(to, io.NewSectionReader(i, 0, i.manifest.Size))
+			return err
+		})
+		if err != nil {
+			return ""
+		}
+		i.file = whole.file
+	}
+	return i.file.Name()
+}
 
 // ReadAt implements io.ReaderAt.
-func (i *Image) ReadAt(b []byte, offset int64) (int, error) { return i.file.ReadAt(b, offset) }
+func (i *Image) ReadAt(b []byte, offset int64) (int, error) {
+	if i.content == nil {
+		return i.file.ReadAt(b, offset)
+	}
+	n, err := i.content.ReadAt(b, offset)
+	if err != nil && err != io.EOF {
+		i.hasFailed.Store(true)
+	}
+	return n, err
+}
+
+// HasFailed reports whether a read has failed, so that a further transfer needs a new Image.
+func (i *Image) HasFailed() bool { return i.hasFailed.Load() }
 
 // Source reads an Image for one receiver. Its methods must not be called concurrently.
 type Source struct {
@@ -175,6 +239,10 @@ func (s *Source) Chunk(number int, outline []byte) (blocks, content []byte, err 
 	if _, err := io.ReadFull(io.NewSectionReader(s.image, offset, int64(length)), s.chunk); err != nil {
 		return nil, nil, fmt.Errorf("reading a snapshot: %w", err)
 	}
+	if s.image.content != nil && sha256.Sum256(s.chunk) != manifest.Chunks[number] {
+		s.image.hasFailed.Store(true)
+		return nil, nil, fmt.Errorf("reading a snapshot: the disk has returned other bytes at offset %d than before", offset)
+	}
 	blocks, content, err = differences(s.chunk, outline, s.differed)
 	if len(blocks) > 0 {
 		s.differed = content
@@ -182,8 +250,16 @@ func (s *Source) Chunk(number int, outline []byte) (blocks, content []byte, err 
 	return blocks, content, err
 }
 
-// Close removes the copy.
-func (i *Image) Close() error { return errors.Join(i.file.Close(), os.Remove(i.file.Name())) }
+// Close releases the content, and removes a copy.
+func (i *Image) Close() (err error) {
+	if i.content != nil {
+		err = i.content.Close()
+	}
+	if i.file != nil {
+		err = errors.Join(err, i.file.Close(), os.Remove(i.file.Name()))
+	}
+	return err
+}
 
 // Clean removes the images that a killed process has left in dir. No Image may be in use there. The directory need not
 // exist.

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 
 	"google.golang.org/protobuf/proto"
 
@@ -38,13 +37,13 @@ type snapshotWriter struct {
 
 func (w *snapshotWriter) write(ctx context.Context, image *snapshot.Image, program *Program, execution uint32) error {
 	m := image.Manifest()
-	chunk := make([]byte, snapshot.ChunkSize)
+	source := image.Source()
 	for i := range m.Chunks {
-		offset, length := m.Extent(i)
-		if _, err := io.ReadFull(io.NewSectionReader(image, offset, int64(length)), chunk[:length]); err != nil {
-			return fmt.Errorf("reading a snapshot: %w", err)
+		_, chunk, err := source.Chunk(i, nil)
+		if err != nil {
+			return err
 		}
-		if err := w.add(ctx, i, chunk[:length]); err != nil {
+		if err := w.add(ctx, i, chunk); err != nil {
 			return err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 
 	"github.com/rsqld/rsqld/db/internal/engine/files"
@@ -17,8 +18,7 @@ import (
 	"github.com/rsqld/rsqld/snapshot"
 )
 
-// A backup starts like a snapshot: it copies the pages of one read transaction to a separate file, so that the
-// transaction does not stay open while a client downloads the backup. Then the engine's tables, which contain keys of
+// A backup copies the pages of the frozen database to a separate file. Then the engine's tables, which contain keys of
 // tokens, are dropped from the copy and overwritten with zeros, and free pages are removed. SQLite can open the file
 // without a -wal file. All rows keep their rowids, which VACUUM INTO does not guarantee.
 
@@ -27,7 +27,7 @@ type BackupStage string
 
 // The stages, in their order.
 const (
-	BackupCopying  BackupStage = "copying"  // copying the pages of one read transaction
+	BackupCopying  BackupStage = "copying"  // copying the pages of one moment
 	BackupCleaning BackupStage = "cleaning" // removing the engine's tables and free pages
 	BackupChecking BackupStage = "checking" // checking pages, rows and indexes
 	BackupReady    BackupStage = "ready"
@@ -112,27 +112,32 @@ func (e *Engine) backup(
 	return b, nil
 }
 
-// copy copies the pages of one read transaction.
-func (b *Backup) copy(ctx context.Context, e *Engine, watch func(BackupState)) error {
+// copy copies the pages of one moment.
+func (b *Backup) copy(ctx context.Context, e *Engine, watch func(BackupState)) (err error) {
+	g := e.generation.Load()
 	conn, err := e.openChecked(b.temp.Limited(sqlite.CheckpointOptions()))
 	if err != nil {
 		return err
 	}
-	b.image, err = snapshot.Take(ctx, conn, e.config.SnapshotDir, e.Cluster(), func() (raft.Base, error) {
-		s := new(system.State)
-		if err := s.LoadMeta(conn); err != nil {
-			return raft.Base{}, err
-		}
-		b.Index, b.Stage = s.Base.Applied.Index, BackupCopying
-		var err error
+	var s system.State
+	if err = conn.Exec("BEGIN"); err == nil {
+		err = s.LoadMeta(conn)
+	}
+	if err == nil {
 		b.Bytes, err = model.DatabaseSize(conn)
-		if err == nil {
-			err = e.disk.RoomFor(b.Bytes)
-		}
-		watch(b.BackupState)
-		return s.Base, err
+	}
+	if err != nil {
+		return errors.Join(err, conn.Close())
+	}
+	scratch := e.disk.NewScratch()
+	pages := files.Freeze(*g, conn, scratch)
+	b.Index, b.Stage = s.Base.Applied.Index, BackupCopying
+	watch(b.BackupState)
+	b.image, err = snapshot.Compose(ctx, e.config.SnapshotDir, e.Cluster(), s.Base, func(to io.Writer) error {
+		return e.disk.WriteCopy(to, pages, b.Bytes)
 	})
-	return errors.Join(err, conn.Close())
+	pages.Close()
+	return errors.Join(err, scratch.Close())
 }
 
 // finish converts the copy to a plain database, and checks it.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"hash"
 	"sync/atomic"
-	"time"
 
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -28,6 +27,18 @@ const storedTables = `SELECT t.name, format('SELECT %s FROM "%w" NOT INDEXED', c
 			FROM builtin.pragma_table_xinfo(t.name) AS c WHERE c.hidden <> 2)), t.name)
 	FROM builtin.pragma_table_list AS t
 	WHERE t.schema = 'main' AND t.type IN ('table', 'shadow') AND t.name <> 'sqlite_schema' ORDER BY t.name`
+
+// hashFrozen returns the hash of a frozen database.
+func (h *contentHasher) hashFrozen(f *files.Frozen) (sum [sha256.Size]byte, err error) {
+	err = f.Query(func(conn *sqlite.Conn) (err error) {
+		sum, err = h.hashContent(conn)
+		return err
+	})
+	if err != nil {
+		return [sha256.Size]byte{}, err
+	}
+	return sum, nil
+}
 
 // hashContent hashes the content that a connection reads, and counts the rows.
 func (h *contentHasher) hashContent(conn *sqlite.Conn) (sum [sha256.Size]byte, err error) {
@@ -116,7 +127,7 @@ func (h *contentHasher) hashNamed(named *cut) (hashes []model.ContentHash) {
 	for _, id := range named.position.IDs()[1:] {
 		one := model.ContentHash{Database: id}
 		one.Err = named.visit(id, func(f *files.HeldFile) (err error) {
-			one.Hash, err = h.hashContent(f.Conn)
+			one.Hash, err = h.hashFrozen(f.Frozen)
 			named.set.root.reportDamage(id, f.Generation, err)
 			return err
 		})
@@ -150,21 +161,6 @@ type contentHasher struct {
 	packed []byte
 	// isComplete includes what execution versions before model.ScheduledVerification do not hash.
 	isComplete bool
-	// isSlow limits the rate to scheduledRate. owed is the time for the bytes since the last pause.
-	isSlow bool
-	owed   time.Duration
-}
-
-// rest pauses if the hasher is ahead of its rate.
-func (h *contentHasher) rest() {
-	if !h.isSlow || h.owed < leastRest {
-		return
-	}
-	select {
-	case <-time.After(h.owed):
-	case <-h.ctx.Done():
-	}
-	h.owed = 0
 }
 
 // hashTable hashes a name and the rows of a query.
@@ -188,7 +184,6 @@ func (h *contentHasher) hashTable(name, sql string) error {
 		if err != nil {
 			return err
 		}
-		h.rest()
 	}
 	return nil
 }
@@ -204,7 +199,6 @@ func (h *contentHasher) hashBatch(stmt *sqlite.Stmt) (more bool, err error) {
 		h.sum.Write(h.packed)
 		h.rows.Add(1)
 		bytes += len(h.packed)
-		h.owed += time.Duration(len(h.packed)+rowBytes) * time.Second / scheduledRate
 	}
 	return true, nil
 }

@@ -9,16 +9,13 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 )
 
-// maxPinned is the number of read transactions that a cut keeps open for later.
-const maxPinned = 64
-
 // A cut reads all databases as of one position, one after the other, while further entries are applied. Before the
-// applier writes a file that the cut has not read yet, it opens a read transaction for the cut. Beyond maxPinned of
-// them, it copies the file instead.
+// applier writes a file that the cut has not read yet, it freezes the file for the cut.
 type cut struct {
 	set      *Set
 	files    files.Named
 	position *files.SetPosition
+	scratch  *files.Scratch
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
 
@@ -27,8 +24,6 @@ type cut struct {
 	unread map[DatabaseID]*files.HeldFile
 	// lacking contains the damage of each database that the cut cannot read.
 	lacking map[DatabaseID]error
-	// pinned counts the files in unread that have a connection.
-	pinned int
 }
 
 // cuts contains the open cuts of a Set.
@@ -59,10 +54,12 @@ func (cs *cuts) cancel(cause error) {
 }
 
 // beginCut begins a cut of the databases from an ID on, at the current position. The caller must hold s.applying, with
-// no entry applied to them after the position, and must close the cut.
-func (s *Set) beginCut(ctx context.Context, from DatabaseID) *cut {
-	c := &cut{set: s, files: s.files(), position: s.position.Clone(), unread: make(map[DatabaseID]*files.HeldFile),
-		lacking: make(map[DatabaseID]error)}
+// no entry applied to them after the position, and must close the cut before the scratch.
+func (s *Set) beginCut(ctx context.Context, from DatabaseID, scratch *files.Scratch) *cut {
+	c := &cut{
+		set: s, files: s.files(), position: s.position.Clone(), scratch: scratch,
+		unread: make(map[DatabaseID]*files.HeldFile), lacking: make(map[DatabaseID]error),
+	}
 	c.ctx, c.cancel = context.WithCancelCause(ctx)
 	for id := range c.position.Chains {
 		if damage := s.DamageOf(id); id != DefaultID && damage != nil {
@@ -89,24 +86,19 @@ func (c *cut) keep(id DatabaseID) {
 	if err != nil {
 		c.cancel(err)
 	}
-	if f == nil {
-		return
-	}
-	c.unread[id] = f
-	if c.pinned < maxPinned {
-		c.pinned++
-	} else if err := f.SetAside(c.set.root.disk); err != nil {
-		c.cancel(err)
+	if f != nil {
+		c.unread[id] = f
 	}
 }
 
-// hold opens a database, which must be at the position of the cut. It returns nil for a named one that is damaged, and
-// adds it to c.lacking. The caller must hold c.mu.
+// hold freezes a database, which must be at the position of the cut. It returns nil for a named one that is damaged,
+// and adds it to c.lacking. The caller must hold c.mu.
 func (c *cut) hold(id DatabaseID) (*files.HeldFile, error) {
 	f, err := files.HoldFile(c.files, id)
 	if err == nil {
 		err = c.checkPlace(f)
 		if err == nil {
+			f.Freeze(c.scratch)
 			return f, nil
 		}
 		err = errors.Join(err, f.Close())
@@ -146,15 +138,8 @@ func (c *cut) take(id DatabaseID) (*files.HeldFile, error) {
 		return nil, err
 	}
 	delete(c.unread, id)
-	switch {
-	case f == nil:
+	if f == nil {
 		return c.hold(id)
-	case f.Conn != nil:
-		c.pinned--
-		return f, nil
-	}
-	if err := f.OpenCopy(); err != nil {
-		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
 }
@@ -164,7 +149,7 @@ func (c *cut) eachIntact(read func(*files.HeldFile) error, lacks func(id Databas
 	for _, id := range c.position.IDs() {
 		isIntact := false
 		err := c.visit(id, func(f *files.HeldFile) error {
-			if err := c.set.root.checkPages(c.ctx, id, f.Generation, f.Conn); err != nil {
+			if err := c.set.root.checkPages(c.ctx, f); err != nil {
 				return err
 			}
 			isIntact = true

@@ -40,13 +40,13 @@ func (e *Engine) noteDamage(in *files.Generation, err error) {
 	e.log.Error("a read found that the database is damaged", "file", in.File(), "err", err)
 }
 
-// checkPages checks the structure of a generation of any database of the node, and reports what it finds.
-func (e *Engine) checkPages(ctx context.Context, id DatabaseID, g files.Generation, conn *sqlite.Conn) error {
-	err := files.CheckPages(ctx, conn)
+// checkPages checks the structure of a frozen file of any database of the node, and reports what it finds.
+func (e *Engine) checkPages(ctx context.Context, f *files.HeldFile) error {
+	err := f.Frozen.Query(func(conn *sqlite.Conn) error { return files.CheckPages(ctx, conn) })
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	e.reportDamage(id, g, err)
+	e.reportDamage(f.ID, f.Generation, err)
 	return err
 }
 

@@ -77,6 +77,7 @@ func TestDamageFoundByARead(t *testing.T) {
 	l.must(e, "create table t(a); insert into t values(1); create table whole(a)",
 		"create virtual table f using fts5(b, content='whole', content_rowid='a'); insert into f(rowid, b) values(1, 'x')")
 	image := snapshotOf(t, e)
+	content := delivered(t, image, t.TempDir())
 	if _, err := e.Query(t.Context(), SessionValues{}, "select b from f('x')", nil, new(rows)); err == nil {
 		t.Fatal("a virtual table that disagrees with its content is read")
 	}
@@ -103,7 +104,7 @@ func TestDamageFoundByARead(t *testing.T) {
 	}
 	l.must(e, "insert into whole values(2)") // entries that do not use the damaged page are applied
 
-	if err := e.set.Restore(image.Meta(), delivered(t, image, e.config.SnapshotDir)); err != nil {
+	if err := e.set.Restore(image.Meta(), content); err != nil {
 		t.Fatal(err)
 	}
 	if err := e.Damage(); err != nil {

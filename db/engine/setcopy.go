@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 
 	"github.com/rsqld/rsqld/db/internal/engine/files"
@@ -38,7 +37,7 @@ func (s *Set) CopyOf(ctx context.Context, id DatabaseID) (*snapshot.Image, error
 	return image, err
 }
 
-func (s *Set) copyForPeer(ctx context.Context, e *Engine) (_ *snapshot.Image, err error) {
+func (s *Set) copyForPeer(ctx context.Context, e *Engine) (*snapshot.Image, error) {
 	e.connecting.RLock()
 	defer e.connecting.RUnlock()
 	ctx, cancel := e.within(ctx)
@@ -49,27 +48,20 @@ func (s *Set) copyForPeer(ctx context.Context, e *Engine) (_ *snapshot.Image, er
 	g, before := e.generation.Load(), e.State()
 	f, err := files.HoldFile(s.files(), e.id)
 	if err == nil {
-		defer func() { err = errors.Join(err, f.Close()) }()
 		err = e.expected.checkAgainst(*g, &f.State, before)
 	}
 	switch {
 	case g != e.generation.Load():
-		return nil, errReplaced
+		err = errReplaced
 	case err != nil:
-		return nil, e.contain(err)
+		err = e.contain(err)
+	default:
+		return e.imageOf(ctx, g, f)
 	}
-	if err := e.disk.RoomFor(f.Bytes + f.State.Upload.Have); err != nil {
-		return nil, err
+	if f != nil {
+		err = errors.Join(err, f.Close())
 	}
-	if err := e.checkPages(ctx, e.id, f.Generation, f.Conn); err != nil {
-		return nil, err
-	}
-	return snapshot.Compose(ctx, e.config.SnapshotDir, e.Cluster(), f.State.Base, func(to io.Writer) error {
-		if err := f.WriteCopy(to); err != nil || g == e.generation.Load() {
-			return err
-		}
-		return errReplaced // a restore has written to the upload
-	})
+	return nil, err
 }
 
 // IncomingCopy is a file that receives the copy of a named database.

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -299,7 +298,7 @@ func TestDatabasesWithFailingDisk(t *testing.T) {
 // A snapshot is as of its position, although every database is written, restored or dropped before it is copied.
 func TestSnapshotOfChangingDatabases(t *testing.T) {
 	t.Parallel()
-	c, s := newIndexLog(t, 3, maxPinned+4), openSet(t, Config{MaxOpen: 8})
+	c, s := newIndexLog(t, 3, 40), openSet(t, Config{MaxOpen: 8})
 	uploading, file := c.ids[2], prepare(t, foreign(t, nil, "create table t(v)"))
 	first := c.next()
 	for _, id := range []DatabaseID{uploading, DefaultID} {
@@ -308,7 +307,9 @@ func TestSnapshotOfChangingDatabases(t *testing.T) {
 	c.write(100)
 	c.mustSet(s)
 	noError(t, s.halt(t.Context()))
-	held := s.beginCut(t.Context(), DefaultID)
+	scratch := s.root.disk.NewScratch()
+	held, image := s.beginCut(t.Context(), DefaultID, scratch), files.NewContent(scratch)
+	defer func() { noError(t, image.Close()) }()
 	s.applying.release()
 	at := s.Applied()
 	for _, id := range slices.Backward(c.ids) {
@@ -317,14 +318,10 @@ func TestSnapshotOfChangingDatabases(t *testing.T) {
 	c.dropDatabase(c.ids[1])
 	c.addDatabase()
 	c.mustSet(s)
-	var image bytes.Buffer
-	if held.pinned != maxPinned {
-		t.Errorf("%d files are pinned", held.pinned)
-	}
-	noError(t, errors.Join(held.writeImage(&image), held.close()))
+	noError(t, errors.Join(held.collect(image), held.close()))
 
 	other := openSet(t, Config{})
-	noError(t, other.Restore(raft.SnapshotMeta{Base: held.position.Base, Size: int64(image.Len())}, bytes.NewReader(image.Bytes())))
+	noError(t, other.Restore(raft.SnapshotMeta{Base: held.position.Base, Size: image.Size()}, image))
 	if want, _ := s.ChainAt(at); other.Chain() != want {
 		t.Fatalf("the snapshot has the chain %v, want %v", other.Chain(), want)
 	}

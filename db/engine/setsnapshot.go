@@ -9,7 +9,6 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/files"
-	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/raft"
@@ -17,8 +16,7 @@ import (
 	"github.com/rsqld/rsqld/snapshot"
 )
 
-// errReplaced ends a copy of databases that were replaced meanwhile.
-const errReplaced model.Interruption = "a database was replaced while it was copied"
+const errReplaced = files.ErrReplaced
 
 // Snapshot returns one image of all databases as of the same entry, see Engine.Snapshot. It begins between two batches
 // of entries. After a crash it may return ErrReplaying. The image lacks the named databases that are damaged, and says
@@ -48,25 +46,26 @@ func (s *Set) snapshotAll() (raft.SnapshotReader, error) {
 	if err := s.halt(life); err != nil {
 		return nil, err
 	}
-	var c *cut
-	if s.position != nil {
-		c = s.beginCut(life, DefaultID)
-	}
-	s.applying.release()
-	if c == nil {
+	if s.position == nil {
+		s.applying.release()
 		return nil, nil
 	}
-	image, err := snapshot.Compose(c.ctx, root.config.SnapshotDir, root.Cluster(), c.position.Base, c.writeImage)
-	return finishImage(image, errors.Join(err, c.close()))
+	scratch := root.disk.NewScratch()
+	c, content := s.beginCut(life, DefaultID, scratch), files.NewContent(scratch)
+	s.applying.release()
+	if err := errors.Join(c.collect(content), c.close()); err != nil {
+		return nil, errors.Join(fmt.Errorf("reading the databases for a snapshot: %w", err), content.Close())
+	}
+	return asReader(snapshot.Of(life, root.config.SnapshotDir, root.Cluster(), c.position.Base, content, content.Size()))
 }
 
-// writeImage writes all databases of a cut in the layout of files/image.go.
-func (c *cut) writeImage(to io.Writer) (err error) {
+// collect adds all databases of a cut to content, in the layout of files/image.go.
+func (c *cut) collect(content *files.Content) (err error) {
 	m, err := c.position.Message()
 	if err != nil {
 		return err
 	}
-	w, described := &files.ImageWriter{To: to}, m.Databases
+	described := m.Databases
 	var uploads []*files.HeldFile
 	defer func() {
 		for _, f := range uploads {
@@ -77,16 +76,14 @@ func (c *cut) writeImage(to io.Writer) (err error) {
 		var d *commandpb.StoredDatabase
 		d, described = described[0], described[1:]
 		d.Bytes, d.UploadBytes = f.Bytes, f.State.Upload.Have
-		if f.Upload != nil { // it is written later
+		if f.Upload != nil { // it is added later
 			uploads = append(uploads, &files.HeldFile{
 				ID: f.ID, Generation: f.Generation, State: f.State, Upload: f.Upload,
 			})
 			f.Upload = nil
 		}
-		if err := c.set.root.disk.RoomFor(d.Bytes + d.UploadBytes); err != nil {
-			return err
-		}
-		return w.AddPages(f)
+		content.AddPages(f)
+		return nil
 	}, func(id DatabaseID, damage error) error {
 		m.Version, described[0].Skipped = max(m.Version, files.SkippedVersion), uint64(c.position.NewestOf(id))
 		described = described[1:]
@@ -94,41 +91,34 @@ func (c *cut) writeImage(to io.Writer) (err error) {
 			"database", c.set.catalog.Load().ByID[id].Name, "err", damage)
 		return nil
 	})
-	for _, f := range uploads {
-		if err == nil {
-			err = c.writeUpload(w, f)
-		}
-	}
 	if err != nil {
 		return err
 	}
-	return w.Finish(m)
-}
-
-// writeUpload adds the uploaded bytes of a database. They do not change until a restore makes them the database.
-func (c *cut) writeUpload(w *files.ImageWriter, f *files.HeldFile) error {
-	err := w.Add(f.State.Upload.Have, func(to io.Writer) error {
-		_, err := io.CopyN(to, f.Upload, f.State.Upload.Have)
-		return err
-	})
-	if now, gone := c.files.Find(f.ID); err == nil && (gone != nil || now.Number != f.Generation.Number) {
-		return errReplaced
+	for _, f := range uploads {
+		if err := content.AddUpload(f); err != nil {
+			return err
+		}
+		if now, gone := c.files.Find(f.ID); gone != nil || now.Number != f.Generation.Number {
+			return errReplaced // a restore has written to the upload
+		}
 	}
-	return err
+	return content.AddPosition(m)
 }
 
 // SnapshotSize returns about the size in bytes that a snapshot would have now. fits reports whether the disk has space
-// for it.
+// for the pages that change while it is sent.
 func (s *Set) SnapshotSize() (bytes int64, fits bool, err error) {
 	if s.published.Load() == nil {
 		return s.root.SnapshotSize()
 	}
+	var uploaded int64
 	err = s.eachFile(func(f *files.HeldFile) error {
 		_, bytes = files.SlotAfter(bytes, f.Bytes)
 		_, bytes = files.SlotAfter(bytes, f.State.Upload.Have)
+		uploaded += f.State.Upload.Have
 		return nil
 	})
-	return bytes, s.root.disk.RoomFor(bytes) == nil, err
+	return bytes, s.root.disk.CheckRoom("copy", uploaded) == nil, err
 }
 
 // Gather adds pages of the current databases to a snapshot that is being received, see Engine.Gather.

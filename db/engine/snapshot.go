@@ -19,9 +19,10 @@ import (
 	"github.com/rsqld/rsqld/snapshot"
 )
 
-// Snapshot implements raft.Snapshotter. It returns a *snapshot.Image. Reads and entries are executed meanwhile. The
-// speed is limited, so that others can use the disk, and Config.ReaderTimeout does not apply. Snapshot returns an error
-// if the engine is closed meanwhile, or if a page is damaged.
+// Snapshot implements raft.Snapshotter. It returns a *snapshot.Image, which reads the frozen database instead of a
+// copy. Reads and entries are executed meanwhile, and Config.ReaderTimeout does not apply. Snapshot returns an error if
+// the engine is closed meanwhile, or if a page is damaged. Reads of the image fail if the disk has no space for the
+// pages that have changed since.
 func (e *Engine) Snapshot() (raft.SnapshotReader, error) {
 	e.connecting.RLock()
 	defer e.connecting.RUnlock()
@@ -31,39 +32,46 @@ func (e *Engine) Snapshot() (raft.SnapshotReader, error) {
 	if err := cmp.Or(e.Quarantined(), e.Damage()); err != nil {
 		return nil, err
 	}
-	g, s := e.generation.Load(), new(system.State)
+	g := e.generation.Load()
+	var f *files.HeldFile
 	conn, err := g.Open(e.reserved(sqlite.CheckpointOptions()))
+	if err == nil {
+		f, err = files.Hold(e.id, *g, conn)
+	}
 	if err != nil {
 		e.noteDamage(g, err)
 		return nil, fmt.Errorf("opening the database for a snapshot: %w", err)
 	}
-	image, err := snapshot.Take(e.lifetime.Load(), conn, e.config.SnapshotDir, e.Cluster(), func() (raft.Base, error) {
-		size, err := model.DatabaseSize(conn)
-		err = errors.Join(err, e.disk.RoomFor(size), s.LoadMeta(conn), s.LoadUpload(conn))
-		if s.HasCatalog() {
-			err = errNeedsSet
-		}
-		if err == nil {
-			err = e.checkPages(e.lifetime.Load(), e.id, *g, conn)
-		}
-		return s.Base, err
-	})
-	e.noteDamage(g, err)
-	if err == nil && s.Upload.First != 0 {
-		err = e.appendUpload(image, g, s.Upload)
+	if f.State.HasCatalog() {
+		return nil, errors.Join(errNeedsSet, f.Close())
 	}
-	return finishImage(image, errors.Join(err, conn.Close()))
+	return asReader(e.imageOf(e.lifetime.Load(), g, f))
 }
 
-// finishImage returns an image, or closes it and returns the error of its creation.
-func finishImage(image *snapshot.Image, err error) (raft.SnapshotReader, error) {
+// imageOf checks the file of a generation and returns it as an image of a single database. It closes the file.
+func (e *Engine) imageOf(ctx context.Context, g *files.Generation, f *files.HeldFile) (*snapshot.Image, error) {
+	scratch := e.disk.NewScratch()
+	content := files.NewContent(scratch)
+	f.Freeze(scratch)
+	err := e.checkPages(ctx, f)
 	if err == nil {
-		return image, nil
+		err = content.AddSingle(f)
 	}
-	if image != nil {
-		err = errors.Join(err, image.Close())
+	if err == nil && f.Upload != nil && g != e.generation.Load() {
+		err = errReplaced // a restore has written to the upload
 	}
-	return nil, err
+	if err := errors.Join(err, f.Close()); err != nil {
+		return nil, errors.Join(fmt.Errorf("reading the database for a snapshot: %w", err), content.Close())
+	}
+	return snapshot.Of(ctx, e.config.SnapshotDir, e.Cluster(), f.State.Base, content, content.Size())
+}
+
+// asReader avoids an interface that contains a nil pointer.
+func asReader(image *snapshot.Image, err error) (raft.SnapshotReader, error) {
+	if err != nil {
+		return nil, err
+	}
+	return image, nil
 }
 
 // Gather adds pages of the current database to a snapshot that is being received, so that they need not be transferred
@@ -199,22 +207,8 @@ func (e *Engine) Durable() (raft.Base, error) {
 	return e.State().Base, nil
 }
 
-// appendUpload adds the uploaded bytes to a snapshot. They do not change until a Restore replaces the database, which
-// makes the snapshot invalid.
-func (e *Engine) appendUpload(image *snapshot.Image, g *files.Generation, u Upload) error {
-	file, err := os.Open(g.Upload().File())
-	if err != nil {
-		return fmt.Errorf("opening the file of a restore for a snapshot: %w", err)
-	}
-	err = image.Append(e.lifetime.Load(), io.NewSectionReader(file, 0, u.Have), u.Have)
-	if err == nil && e.generation.Load() != g {
-		err = errors.New("the database was replaced while a snapshot of it was made")
-	}
-	return errors.Join(err, file.Close())
-}
-
 // SnapshotSize returns the size in bytes that a snapshot would have now. fits reports whether the disk has space for
-// it.
+// the pages that change while it is sent.
 func (e *Engine) SnapshotSize() (bytes int64, fits bool, err error) {
 	e.connecting.RLock()
 	defer e.connecting.RUnlock()
@@ -226,8 +220,8 @@ func (e *Engine) SnapshotSize() (bytes int64, fits bool, err error) {
 		return 0, false, fmt.Errorf("opening the database to read its size: %w", err)
 	}
 	bytes, err = model.DatabaseSize(conn)
-	bytes += e.Upload().Have
-	return bytes, e.disk.RoomFor(bytes) == nil, errors.Join(err, conn.Close())
+	uploaded := e.Upload().Have
+	return bytes + uploaded, e.disk.CheckRoom("copy", uploaded) == nil, errors.Join(err, conn.Close())
 }
 
 const errRowsDropped model.Interruption = "this node replaces its database by a snapshot: connect to another node"
@@ -275,6 +269,7 @@ func (e *Engine) DropRows(through raft.Index, why error, note func(generation st
 	}
 	return e.alone(h, errRowsDropped, func() error { // an open file would keep its space
 		err := h.Writer().KeepLog()
+		e.disk.EndScratches(errRowsDropped)
 		e.switchTo(h, next, hollow)
 		return err
 	})

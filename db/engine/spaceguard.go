@@ -42,6 +42,9 @@ func (e *Engine) guardSpace(h *txn.Hold) {
 	if !g.starved && e.Written()-g.checked < guardStep {
 		return
 	}
+	if g.starved {
+		e.disk.EndScratches(errCrowded)
+	}
 	needed := g.starved || e.logCrowds(h)
 	g.checked, g.starved = e.Written(), false
 	if !needed {
@@ -52,9 +55,6 @@ func (e *Engine) guardSpace(h *txn.Hold) {
 	if model.SQLiteCode(err) == sqlite.CodeBusy {
 		e.log.Warn("ending the reads of this node: they keep the write-ahead log of SQLite, " +
 			"for which the disk has no more space")
-		if e.set != nil {
-			e.set.cuts.cancel(errCrowded)
-		}
 		err = e.alone(h, errCrowded, func() error { return h.Writer().EmptyLog(guardGraceMillis) })
 	}
 	e.checkpointer.Report(err)

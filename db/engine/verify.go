@@ -15,8 +15,8 @@ import (
 	"github.com/rsqld/rsqld/raft"
 )
 
-// An entry can request that every replica hashes its content as of that entry. The entry ends its batch, and a read
-// transaction is opened before the next batch begins. The hash is computed from this transaction, concurrently with
+// An entry can request that every replica hashes its content as of that entry. The entry ends its batch, and the
+// database is frozen before the next batch begins. The hash is computed from that content, concurrently with
 // later writes. It includes the schema and the rows of all tables in the order of their keys, including the internal
 // tables. From execution version 4 on, it also includes the entries of indexes, user_version and application_id.
 // It does not include pages, because their unused parts can differ between replicas. It does not include
@@ -27,17 +27,12 @@ const (
 	// maxVerifications is the number of newest outcomes that are kept. They are kept in memory only.
 	maxVerifications = 8
 	// maxHashing is the maximum number of concurrent verifications. A further one cancels the oldest, because each
-	// prevents the truncation of SQLite's write-ahead log, and because a replica that replays its log applies entries
+	// keeps the pages that change meanwhile, and because a replica that replays its log applies entries
 	// whose verifications are no longer needed.
 	maxHashing = 2
 	// rowsPerTurn and bytesPerTurn limit how much is hashed before other readers can continue.
 	rowsPerTurn  = 256
 	bytesPerTurn = 1 << 20
-	// scheduledRate is the number of bytes per second that a scheduled verification reads. A row counts rowBytes more
-	// than its values.
-	scheduledRate, rowBytes = 16 << 20, 16
-	// leastRest is the shortest pause that it makes.
-	leastRest = 20 * time.Millisecond
 )
 
 // ErrVerificationUnknown means that this replica has no verification with the ID: it has not applied the entry yet, or
@@ -51,7 +46,7 @@ var ErrVerificationReplaced = errors.New("newer verifications canceled this one"
 // verification is the ID of a verification.
 type verification [8]byte
 
-// isScheduled reports whether no one waits for the verification, so that it reads slowly. Such IDs are even.
+// isScheduled reports whether no one waits for the verification. Such IDs are even.
 func (v verification) isScheduled() bool { return v[len(v)-1]&1 == 0 }
 
 // Verification is the outcome of a verification. Hash and Took are 0 while it is running.
@@ -95,20 +90,22 @@ func (e *Engine) beginVerification(w *writer.Writer) {
 	v := &verificationRun{done: make(chan struct{}), cancel: cancel, index: w.State.Base.Applied.Index}
 	e.verifications.add(id, v)
 	g := *e.generation.Load()
+	scratch := e.disk.NewScratch()
+	var own *files.Frozen
 	conn, err := files.OpenSnapshotReader(g)
+	if err == nil {
+		own = files.Freeze(g, conn, scratch)
+	}
 	var named *cut
 	if w.State.HasCatalog() {
-		named = e.set.beginCut(ctx, DefaultID+1)
+		named = e.set.beginCut(ctx, DefaultID+1, scratch)
 	}
-	h := &contentHasher{
-		ctx: ctx, limits: e.limits, rows: &v.rows, isComplete: w.Follows(model.ScheduledVerification),
-		isSlow: id.isScheduled(),
-	}
+	h := &contentHasher{ctx: ctx, limits: e.limits, rows: &v.rows, isComplete: w.Follows(model.ScheduledVerification)}
 	e.verifications.working.Go(func() {
 		began := time.Now()
 		if err == nil {
-			v.result.Hash, err = h.hashContent(conn)
-			err = errors.Join(err, conn.Close())
+			v.result.Hash, err = h.hashFrozen(own)
+			own.Close()
 		}
 		e.reportDamage(e.id, g, err)
 		v.hashes = []model.ContentHash{{Hash: v.result.Hash, Err: err}}
@@ -118,7 +115,7 @@ func (e *Engine) beginVerification(w *writer.Writer) {
 			err = errors.Join(err, named.close())
 		}
 		v.result.Index, v.result.Rows, v.result.Took = v.index, v.rows.Load(), time.Since(began)
-		v.finish(err)
+		v.finish(errors.Join(err, scratch.Close()))
 	})
 }
 

@@ -114,13 +114,11 @@ func (c *Conn) open(path string, o Options) error {
 	if c.mem = alloc(c.tls, blockSize); c.mem == 0 {
 		return errNoMemory
 	}
-	if o.Clock != nil || o.Fault != nil || o.Pace != nil || o.View != nil || o.TempDir != "" || o.mapsFile() {
-		v, err := c.lib.registerVFS(c.tls, o)
-		if err != nil {
-			return err
-		}
-		c.vfs = v
+	v, err := c.lib.registerVFS(c.tls, o)
+	if err != nil {
+		return err
 	}
+	c.vfs = v
 	if err := c.connect(path, o); err != nil {
 		return err
 	}
@@ -313,7 +311,7 @@ func (c *Conn) abandon() {
 		return
 	}
 	file := *at[uintptr](c.mem + slotA)
-	lock := function[shmLockMethod](at[lib.Tsqlite3_io_methods](at[lib.Tsqlite3_file](file).FpMethods).FxShmLock)
+	lock := function[shmLockMethod](methodsOf(file).FxShmLock)
 	for i := range int32(lib.SQLITE_SHM_NLOCK) {
 		lock(c.tls, file, i, 1, lib.SQLITE_SHM_UNLOCK|lib.SQLITE_SHM_SHARED) // has no effect without a lock
 	}

@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"fmt"
+	"io/fs"
 	"runtime"
 	"sync/atomic"
 	"time"
@@ -26,6 +27,8 @@ type vfs struct {
 	fault   FaultFunc
 	pace    *Pace
 	view    *View
+	// identity describes the database file if the connection can write it, see preservingFile.
+	identity fs.FileInfo
 	// mapped is the layer of the database file, or nil if the connection has no memory map.
 	mapped *mappedFile
 	// operations and waiting are those of the Options.
@@ -124,7 +127,8 @@ func (v *vfs) fill() {
 }
 
 // open implements xOpen. It calls the base VFS and then replaces methods of some files: all files of a writer are
-// watched (watchedFile), and writes of a checkpointer to the database file are paced (pacedFile).
+// watched (watchedFile), a database keeps its frozen pages (preservingFile), and writes of a checkpointer to the
+// database file are paced (pacedFile).
 func (v *vfs) open(tls *libc.TLS, _, name, file uintptr, flags int32, outFlags uintptr) int32 {
 	open := v.openBase
 	switch {
@@ -134,6 +138,10 @@ func (v *vfs) open(tls *libc.TLS, _, name, file uintptr, flags int32, outFlags u
 		open = v.openFaulty
 	}
 	rc := open(tls, name, file, flags, outFlags)
+	const writableDatabase = lib.SQLITE_OPEN_MAIN_DB | lib.SQLITE_OPEN_READWRITE
+	if rc == lib.SQLITE_OK && v.view == nil && flags&writableDatabase == writableDatabase {
+		rc = v.preserveFile(tls, name, file)
+	}
 	if rc == lib.SQLITE_OK && v.clock != nil && !v.watchFile(tls, name, file) {
 		return abortOpen(tls, file)
 	}

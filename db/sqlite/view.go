@@ -19,8 +19,10 @@ var ErrViewFull = errors.New("the file of a private view is full")
 //
 // Only the goroutine of that connection may use the View.
 type View struct {
-	page *Stmt // reads one page of the snapshot by its number
-	file ViewFile
+	// base reads from the snapshot, within one page. release ends its use.
+	base    func(to []byte, offset int64) error
+	release func()
+	file    ViewFile
 	// size is the size of the database in bytes. Only pages before snapshotSize come from the snapshot.
 	size, snapshotSize int64
 	pageSize           int64
@@ -61,13 +63,32 @@ func NewView(snapshot *Conn, file ViewFile, limit int64) (*View, error) {
 	}
 	v.size *= v.pageSize
 	v.snapshotSize = v.size
-	var err error
-	v.page, err = snapshot.Internal("SELECT data FROM builtin.sqlite_dbpage WHERE pgno = ?")
-	return v, err
+	page, err := snapshot.Internal("SELECT data FROM builtin.sqlite_dbpage WHERE pgno = ?")
+	if err != nil {
+		return nil, err
+	}
+	v.base = func(to []byte, offset int64) error { return readPage(page, to, offset/v.pageSize+1, offset%v.pageSize) }
+	v.release = page.Release
+	return v, nil
+}
+
+// readPage reads a part of a page with the statement of NewView.
+func readPage(page *Stmt, to []byte, number, within int64) error {
+	if err := page.BindInt64(1, number); err != nil {
+		return err
+	}
+	row, err := page.Step()
+	if err == nil && !row {
+		err = io.ErrUnexpectedEOF
+	}
+	if err == nil {
+		copy(to, page.ColumnRaw(0)[within:])
+	}
+	return errors.Join(err, page.Reset())
 }
 
 // Close ends the use of the snapshot. The connection that uses the view must be closed first.
-func (v *View) Close() { v.page.Release() }
+func (v *View) Close() { v.release() }
 
 // Written returns the size of the changed pages in the file. Conn.Flush writes the changed pages that are still in
 // memory.
@@ -155,17 +176,7 @@ const (
 )
 
 func (v *View) readBase(to []byte, start, within int64) error {
-	if err := v.page.BindInt64(1, start/v.pageSize+1); err != nil {
-		return err
-	}
-	row, err := v.page.Step()
-	if err == nil && !row {
-		err = io.ErrUnexpectedEOF
-	}
-	if err == nil {
-		copy(to, v.page.ColumnRaw(0)[within:])
-	}
-	if err := errors.Join(err, v.page.Reset()); err != nil {
+	if err := v.base(to, start+within); err != nil {
 		return err
 	}
 	if start == 0 && within <= versionsOffset && within+int64(len(to)) >= versionsOffset+versionsLength {

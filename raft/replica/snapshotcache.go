@@ -10,8 +10,8 @@ import (
 )
 
 // snapshotCache shares the newest snapshot of the state machine between concurrent transfers, and keeps it for the next
-// attempt after a failed one, which only has to send the missing part. A snapshot is a complete copy, so only one is
-// created at a time.
+// attempt after a failed one, which only has to send the missing part. To create a snapshot reads all data, so only
+// one is created at a time.
 type snapshotCache struct {
 	machine raft.Snapshotter
 	// keep is how long an unused snapshot is kept after a failed transfer.
@@ -31,6 +31,12 @@ type cachedSnapshot struct {
 	users int
 	// unused is the time at which users became zero.
 	unused time.Time
+}
+
+// isUsable reports whether the snapshot is readable, and a log that begins at first continues it.
+func (h *cachedSnapshot) isUsable(first raft.Index) bool {
+	fallible, is := h.SnapshotReader.(interface{ HasFailed() bool })
+	return h.Meta().Applied.Index+1 >= first && !(is && fallible.HasFailed())
 }
 
 func newSnapshotCache(machine raft.Snapshotter, keep time.Duration) *snapshotCache {
@@ -59,11 +65,11 @@ func (s *snapshotCache) acquire(ctx context.Context, first func() raft.Index) (*
 	return s.cached, nil
 }
 
-// use returns the cached snapshot if the log continues it. Otherwise it drops the snapshot and returns nil.
+// use returns the cached snapshot if it is usable. Otherwise it drops the snapshot and returns nil.
 func (s *snapshotCache) use(first raft.Index) (*cachedSnapshot, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.cached != nil && s.cached.Meta().Applied.Index+1 >= first {
+	if s.cached != nil && s.cached.isUsable(first) {
 		s.cached.users++
 		return s.cached, nil
 	}
@@ -102,7 +108,7 @@ func (s *snapshotCache) expire(first raft.Index) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h := s.cached
-	if h == nil || h.users > 0 || h.Meta().Applied.Index+1 >= first && time.Since(h.unused) < s.keep {
+	if h == nil || h.users > 0 || h.isUsable(first) && time.Since(h.unused) < s.keep {
 		return nil
 	}
 	return s.drop()

@@ -22,5 +22,7 @@ var reasons = []reason{
 		"the program owns the connections that .connect changes"},
 	{"transport", "Config.TakeSocket", "all kinds of connections share one budget of descriptors"},
 	{"db/sqltext", "ParseUpsert", "upserts get reserved ids, and ParseInsert has promised to refuse them"},
+	{"db/sqlite", "Freeze Frozen Scratch ErrReplaced", "only the binding sees the writes of checkpoints"},
+	{"snapshot", "Of Content Image.HasFailed", "a snapshot reads the frozen databases instead of a copy"},
 	{"db/archive/s3", "Options.Logger", "it warns of ignored settings"},
 }

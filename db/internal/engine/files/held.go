@@ -1,7 +1,6 @@
 package files
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -20,73 +19,69 @@ type HeldFile struct {
 	// State has the row of _rsqld_meta and the upload. bytes is the size of the pages.
 	State system.State
 	Bytes int64
-	// Conn is in a read transaction. It is nil while the content is only in the temporary file at copyPath.
-	Conn     *sqlite.Conn
-	copyPath string
+	// Conn is in a read transaction. Freeze replaces it by Frozen.
+	Conn   *sqlite.Conn
+	Frozen *Frozen
 	// Upload contains the uploaded bytes, or is nil if there are none.
 	Upload *os.File
 }
 
 // HoldFile opens the current content of a database without its engine. The caller must close the result.
-func HoldFile(files Named, id model.DatabaseID) (_ *HeldFile, err error) {
-	f := &HeldFile{ID: id}
-	f.Generation, err = files.Find(id)
+func HoldFile(files Named, id model.DatabaseID) (*HeldFile, error) {
+	g, err := files.Find(id)
 	if err != nil {
 		return nil, err
 	}
-	f.Conn, err = OpenSnapshotReader(f.Generation)
+	conn, err := g.Open(sqlite.CheckpointOptions())
 	if err != nil {
-		return nil, fmt.Errorf("opening %s: %w", f.Generation.File(), f.Generation.AsDamage(err))
+		return nil, fmt.Errorf("opening %s: %w", g.File(), g.AsDamage(err))
+	}
+	return Hold(id, g, conn)
+}
+
+// Hold is HoldFile for a new connection to a generation, which the result owns. After an error it is closed.
+func Hold(id model.DatabaseID, g Generation, conn *sqlite.Conn) (_ *HeldFile, err error) {
+	f := &HeldFile{ID: id, Generation: g}
+	f.Conn, err = holdSnapshot(conn)
+	if err != nil {
+		return nil, fmt.Errorf("opening %s: %w", g.File(), g.AsDamage(err))
 	}
 	f.Bytes, err = model.DatabaseSize(f.Conn)
 	err = errors.Join(err, f.State.LoadMeta(f.Conn), f.State.LoadUpload(f.Conn))
 	if err == nil && f.State.Upload.First != 0 {
-		f.Upload, err = os.Open(f.Generation.Upload().File())
+		f.Upload, err = os.Open(g.Upload().File())
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("reading %s: %w",
-			f.Generation.File(), f.Generation.AsDamage(err)), f.Close())
+		return nil, errors.Join(fmt.Errorf("reading %s: %w", g.File(), g.AsDamage(err)), f.Close())
 	}
 	return f, nil
 }
 
-// SetAside copies the content to a temporary file of the node, and closes the connection.
-func (f *HeldFile) SetAside(d *Disk) error {
-	if err := d.CheckRoom("copy", f.Bytes); err != nil {
-		return err
-	}
-	file, err := d.CreateTemp()
-	if err != nil {
-		return err
-	}
-	to, conn := bufio.NewWriterSize(file, 64<<10), f.Conn
-	f.Conn, f.copyPath = nil, file.Name()
-	return errors.Join(snapshot.WritePages(conn, to), to.Flush(), file.Close(), conn.Close())
+// Freeze ends the read transaction, and keeps its content.
+func (f *HeldFile) Freeze(scratch *Scratch) {
+	f.Conn, f.Frozen = nil, Freeze(f.Generation, f.Conn, scratch)
 }
 
-// OpenCopy opens the file of SetAside.
-func (f *HeldFile) OpenCopy() error {
-	conn, err := sqlite.Open(f.copyPath, model.Options(f.Generation.Version, sqlite.CheckpointOptions()))
-	if err == nil {
-		f.Conn, err = holdSnapshot(conn)
-	}
-	return err
+// copyUpload returns a copy of the uploaded bytes. They do not change until a restore makes them the database, which
+// the caller must exclude afterwards.
+func (f *HeldFile) copyUpload(to *Scratch) (io.ReaderAt, error) {
+	return to.Copy(io.NewSectionReader(f.Upload, 0, f.State.Upload.Have), f.State.Upload.Have)
 }
 
 func (f *HeldFile) Close() (err error) {
 	if f.Conn != nil {
 		err = f.Conn.Close()
 	}
+	if f.Frozen != nil {
+		f.Frozen.Close()
+	}
 	if f.Upload != nil {
 		err = errors.Join(err, f.Upload.Close())
-	}
-	if f.copyPath != "" {
-		RemoveDatabase(f.copyPath)
 	}
 	return err
 }
 
-// WriteCopy writes the copy of the database.
+// WriteCopy writes the pages and the upload of a file that is not frozen, in the layout of Content.AddSingle.
 func (f *HeldFile) WriteCopy(to io.Writer) error {
 	w := &ImageWriter{To: to}
 	if err := snapshot.WritePages(f.Conn, w); err != nil || f.Upload == nil {

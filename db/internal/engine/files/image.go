@@ -9,7 +9,6 @@ import (
 	"os"
 	"slices"
 
-	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft/wal"
 	"github.com/rsqld/rsqld/snapshot"
@@ -51,7 +50,7 @@ func SlotAfter(offset, size int64) (begin, end int64) {
 	return offset, offset + slot
 }
 
-// ImageWriter writes the slots of an image.
+// ImageWriter writes the slots that this node would have in an image, for a comparison with one that it receives.
 type ImageWriter struct {
 	To     io.Writer
 	offset int64
@@ -59,33 +58,19 @@ type ImageWriter struct {
 
 var zeros [64 << 10]byte
 
-// Add writes a slot. write must write size bytes.
-func (w *ImageWriter) Add(size int64, write func(io.Writer) error) error {
-	begin, end := SlotAfter(w.offset, size)
+// AddPages writes the slot of a database that is not frozen.
+func (w *ImageWriter) AddPages(f *HeldFile) error {
+	begin, end := SlotAfter(w.offset, f.Bytes)
 	if err := w.padTo(begin); err != nil {
 		return err
 	}
-	if err := write(w); err != nil {
+	if err := snapshot.WritePages(f.Conn, w); err != nil {
 		return err
 	}
-	if w.offset != begin+size {
-		return fmt.Errorf("a file has %d bytes instead of %d", w.offset-begin, size)
+	if w.offset != begin+f.Bytes {
+		return fmt.Errorf("a file has %d bytes instead of %d", w.offset-begin, f.Bytes)
 	}
 	return w.padTo(end)
-}
-
-// AddPages writes the slot of a database.
-func (w *ImageWriter) AddPages(f *HeldFile) error {
-	return w.Add(f.Bytes, func(to io.Writer) error { return snapshot.WritePages(f.Conn, to) })
-}
-
-// Finish writes the end of the image.
-func (w *ImageWriter) Finish(m *commandpb.StoredPosition) error {
-	b, err := encodePosition(m)
-	if err == nil {
-		_, err = w.Write(binary.LittleEndian.AppendUint32(b, uint32(len(b))))
-	}
-	return err
 }
 
 func (w *ImageWriter) Write(b []byte) (int, error) {

@@ -1,8 +1,11 @@
 package files
 
 import (
+	"io"
 	"os"
 	"sync"
+
+	"github.com/rsqld/rsqld/snapshot"
 )
 
 // promises contains the sizes that database files must reach at their next checkpoints.
@@ -23,9 +26,42 @@ func (d *Disk) Promise(file string, size int64) {
 	p.sizes[file] = size
 }
 
-// Owed returns the bytes by which the files must still grow. It forgets those that have their size or are gone, so idle
-// databases cost no system call.
+// WriteCopy copies so many bytes to a file in SnapshotDir, unless they would fill the disk. What it has yet to write is
+// no longer free for writes and other copies.
+func (d *Disk) WriteCopy(to io.Writer, from io.ReaderAt, size int64) error {
+	if err := d.claim(size); err != nil {
+		return err
+	}
+	left, buffer := size, make([]byte, min(size, snapshot.ChunkSize))
+	defer func() { d.claimed.Add(-left) }()
+	for left > 0 {
+		b := buffer[:min(left, int64(len(buffer)))]
+		if _, err := from.ReadAt(b, size-left); err != nil {
+			return err
+		}
+		if _, err := to.Write(b); err != nil {
+			return err
+		}
+		left -= int64(len(b))
+		d.claimed.Add(-int64(len(b)))
+	}
+	return nil
+}
+
+func (d *Disk) claim(bytes int64) error {
+	d.claiming.Lock()
+	defer d.claiming.Unlock()
+	err := d.checkRoomIn(d.SnapshotDir, "copy", bytes)
+	if err == nil {
+		d.claimed.Add(bytes)
+	}
+	return err
+}
+
+// Owed returns the bytes by which the databases and their copies must still grow. It forgets the files that have their
+// size or are gone, so idle databases cost no system call.
 func (d *Disk) Owed() (bytes int64) {
+	bytes = d.claimed.Load()
 	p := &d.promises
 	p.mu.Lock()
 	defer p.mu.Unlock()

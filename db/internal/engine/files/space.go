@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -47,6 +49,12 @@ type Disk struct {
 	FreeSpace func(dir string) (int64, error)
 
 	promises promises
+	// claiming is held while a copy claims its space.
+	claiming sync.Mutex
+	// claimed is the number of bytes that running copies have yet to write.
+	claimed atomic.Int64
+	// scratches contains each open *Scratch as a key.
+	scratches sync.Map
 }
 
 // Free returns the free bytes beside the databases that will remain after all checkpoints.
@@ -56,16 +64,14 @@ func (d *Disk) Free() (int64, error) {
 	return max(0, free-owed), err
 }
 
-// RoomFor returns an error if a snapshot or backup of this size would fill the disk.
-func (d *Disk) RoomFor(bytes int64) error { return d.checkRoomIn(d.SnapshotDir, "copy", bytes) }
-
 // CheckRoom returns an error if a file of this size beside the databases would fill the disk. The error calls the file
 // what.
 func (d *Disk) CheckRoom(what string, bytes int64) error { return d.checkRoomIn(d.Dir, what, bytes) }
 
 func (d *Disk) checkRoomIn(dir, what string, bytes int64) error {
+	owed := d.Owed()
 	free, err := d.FreeSpace(dir)
-	if err == nil && free < bytes+d.Reserve {
+	if free = max(0, free-owed); err == nil && free < bytes+d.Reserve {
 		err = fmt.Errorf("%w: %d MiB are free in %s, and the %s takes %d MiB and leaves %d", ErrBackupSpace,
 			free>>20, dir, what, bytes>>20, d.Reserve>>20)
 	}

@@ -1,0 +1,168 @@
+package files
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"sync"
+	"sync/atomic"
+)
+
+const (
+	// scratchStep is the growth of a Scratch in bytes between two checks of the disk.
+	scratchStep = 1 << 20
+	// scratchShare is the part of the reserve that a Scratch may always use, so that a check works on a full disk.
+	scratchShare = 4
+	// maxScratch is the limit of sqlite.Scratch.
+	maxScratch = 1<<41 - scratchStep
+)
+
+// Scratch is the temporary file in which one job keeps the pages that change while it reads, see sqlite.Frozen. When
+// the disk gets full, it frees its space, and all further calls fail. Its methods may be called concurrently.
+type Scratch struct {
+	disk *Disk
+
+	mu sync.RWMutex // guards the fields below
+	// file is nil while it is empty, and after an error.
+	file *os.File
+	size int64
+	// links contains the names that keep the files of its databases.
+	links []string
+	err   error
+}
+
+// NewScratch returns an empty Scratch, which the caller must close.
+func (d *Disk) NewScratch() *Scratch {
+	s := &Scratch{disk: d}
+	d.scratches.Store(s, nil)
+	return s
+}
+
+// EndScratches makes all jobs that have a Scratch fail, and frees their space.
+func (d *Disk) EndScratches(why error) {
+	for key := range d.scratches.Range {
+		s := key.(*Scratch)
+		s.mu.Lock()
+		s.fail(why)
+		s.mu.Unlock()
+	}
+}
+
+// linkNumber makes the names of links unique within the process.
+var linkNumber atomic.Int64
+
+// link returns a new name in the temporary directory, and reports whether it has become a hard link to a file.
+func (s *Scratch) link(path string) (name string, isLinked bool) {
+	name = filepath.Join(s.disk.TempDir(), fmt.Sprintf("frozen-%d", linkNumber.Add(1)))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	// Windows cannot remove a link to an open file.
+	if s.err != nil || runtime.GOOS == "windows" || os.Link(path, name) != nil {
+		return name, false
+	}
+	s.links = append(s.links, name)
+	return name, true
+}
+
+// Append implements sqlite.Scratch.
+func (s *Scratch) Append(page []byte) (offset int64, err error) {
+	return s.add(bytes.NewReader(page), int64(len(page)))
+}
+
+// Copy stores so many bytes of a reader, and returns a reader of the copy.
+func (s *Scratch) Copy(from io.Reader, size int64) (io.ReaderAt, error) {
+	offset, err := s.add(from, size)
+	return io.NewSectionReader(s, offset, size), err
+}
+
+func (s *Scratch) add(from io.Reader, size int64) (offset int64, err error) {
+	offset, file, err := s.grow(size)
+	if err != nil {
+		return 0, err
+	}
+	written, err := io.Copy(io.NewOffsetWriter(file, offset), from)
+	if err == nil && written != size {
+		err = io.ErrUnexpectedEOF
+	}
+	if err == nil {
+		return offset, nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return 0, s.fail(fmt.Errorf("keeping the pages that changed meanwhile: %w", err))
+}
+
+// grow adds a place of at least so many bytes.
+func (s *Scratch) grow(bytes int64) (offset int64, _ *os.File, _ error) {
+	const alignment = 512
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.err != nil {
+		return 0, nil, s.err
+	}
+	offset, s.size = s.size, s.size+(bytes+alignment-1)/alignment*alignment
+	var err error
+	switch {
+	case s.size > maxScratch:
+		err = fmt.Errorf("%w: more than %d bytes have changed meanwhile", ErrBackupSpace, int64(maxScratch))
+	case offset/scratchStep != s.size/scratchStep && s.size > s.disk.Reserve/scratchShare:
+		err = s.disk.CheckRoom("copy of the pages that changed meanwhile", bytes+scratchStep)
+	}
+	if err == nil && s.file == nil {
+		s.file, err = s.disk.CreateTemp()
+	}
+	if err != nil {
+		return 0, nil, s.fail(err)
+	}
+	return offset, s.file, nil
+}
+
+// ReadAt implements io.ReaderAt.
+func (s *Scratch) ReadAt(b []byte, offset int64) (int, error) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if s.err != nil {
+		return 0, s.err
+	}
+	return s.file.ReadAt(b, offset)
+}
+
+// Err returns the reason why the job has failed, or nil.
+func (s *Scratch) Err() error {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.err
+}
+
+// fail removes the files, and returns the first reason for that. The caller holds s.mu.
+func (s *Scratch) fail(why error) error {
+	if s.err == nil {
+		s.err = errors.Join(why, s.remove())
+	}
+	return s.err
+}
+
+func (s *Scratch) remove() (err error) {
+	for _, name := range s.links {
+		err = errors.Join(err, RemoveIfExists(name))
+	}
+	if s.file != nil {
+		err = errors.Join(err, s.file.Close(), RemoveIfExists(s.file.Name()))
+	}
+	s.file, s.links = nil, nil
+	return err
+}
+
+// Close removes the files.
+func (s *Scratch) Close() error {
+	s.disk.scratches.Delete(s)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.err = fs.ErrClosed
+	return s.remove()
+}
