@@ -43,6 +43,8 @@ const (
 	// The first step is repeated until at most maxTailFrames remain for the writer, but at most maxRounds times.
 	maxTailFrames = 256
 	maxRounds     = 8
+	// blockedFrames is the longest tail for which reads are blocked before the log has blockReadsBytes.
+	blockedFrames = 2 * checkpointFrames
 )
 
 // checkpointFrames is Bytes in frames.
@@ -245,20 +247,40 @@ func (c *Checkpointer) checkpoint() {
 	length, before := c.logBytes.Load(), c.lastLogBytes
 	c.lastLogBytes = length
 	if err == nil && length >= resetBytes && !c.readOutlasts() {
-		noReads, resume := c.config.Reads.BlockWithoutReads(min(length, before) >= blockReadsBytes)
-		defer resume()
-		if c.wait(noReads, c.config.ReadTimeout) {
-			var tail int
-			tail, err = c.repeatFirstStep() // frames that were written meanwhile
-			timeout := tailTimeout
-			if tail == 0 {
-				timeout = batchTimeout
-			}
-			defer c.wait(c.tailDone, timeout)
-		} else {
-			c.outlasting = c.config.Reads.Oldest()
+		if _, err = c.repeatFirstStep(); err == nil { // so that reads wait only for the frames after these
+			c.reset(min(length, before) >= blockReadsBytes)
+			return
 		}
 	}
+	c.requestTail(err)
+}
+
+// reset completes a checkpoint while no read runs. Unless it is urgent, it waits for such a moment, and gives up if the
+// reads before it have kept a long tail in the log.
+func (c *Checkpointer) reset(isUrgent bool) {
+	noReads, resume := c.config.Reads.BlockWithoutReads(isUrgent)
+	defer resume()
+	if !c.wait(noReads, c.config.ReadTimeout) {
+		c.outlasting = c.config.Reads.Oldest()
+		c.requestTail(nil)
+		return
+	}
+	frames, moved, err := c.retryBusy(sqlite.CheckpointNoop)
+	if err != nil || !isUrgent && frames-moved > blockedFrames {
+		c.Report(err) // the writer must not move that tail either, so the next checkpoint does
+		return
+	}
+	tail, err := c.repeatFirstStep()
+	timeout := tailTimeout
+	if tail == 0 {
+		timeout = batchTimeout
+	}
+	c.requestTail(err)
+	c.wait(c.tailDone, timeout)
+}
+
+// requestTail lets the writer run the second step, unless the first one has ended with an error.
+func (c *Checkpointer) requestTail(err error) {
 	c.Report(err)
 	select {
 	case <-c.tailDone: // of an earlier checkpoint
