@@ -31,14 +31,14 @@ func bytesOf(image *snapshot.Image) ([]byte, error) {
 	return io.ReadAll(io.NewSectionReader(image, 0, image.Meta().Size))
 }
 
-// temporaryBytes returns the size of the files in the temporary directory that are no link to the database.
+// temporaryBytes returns the number of the files of jobs, and the size of those that are no link to the database.
 func temporaryBytes(t *testing.T, e *Engine) (files int, size int64) {
 	t.Helper()
-	entries, err := os.ReadDir(e.disk.TempDir())
+	entries, err := filepath.Glob(filepath.Join(e.config.SnapshotDir, "outgoing-*.sqlite"))
 	own, missing := os.Stat(e.file())
 	noError(t, errors.Join(err, missing))
 	for _, entry := range entries {
-		info, err := entry.Info()
+		info, err := os.Stat(entry)
 		if noError(t, err); !os.SameFile(info, own) {
 			size += info.Size()
 		}
@@ -58,10 +58,8 @@ func TestSnapshotNeedsNoCopy(t *testing.T) {
 	noError(t, err)
 	l.must(e, changeLarge+" where rowid <= 100")
 	emptyLog(t, e)
-	copies, err := filepath.Glob(filepath.Join(e.config.SnapshotDir, "*.sqlite"))
-	noError(t, err)
-	if _, size := temporaryBytes(t, e); size < 100<<12 || size > 120<<12 || len(copies) > 0 {
-		t.Errorf("100 changed pages take %d bytes, beside %d copies", size, len(copies))
+	if _, size := temporaryBytes(t, e); size < 100<<12 || size > 120<<12 {
+		t.Errorf("100 changed pages take %d bytes", size)
 	}
 	later := snapshotOf(t, e)
 	noError(t, e.set.Restore(later.Meta(), later))

@@ -242,7 +242,6 @@ func TestLostFileIsDamage(t *testing.T) {
 	l.in(b, "insert into t values(1)")
 	l.mustSet(s)
 	sound := imageOf(t, s)
-	content := delivered(t, sound, t.TempDir())
 	noError(t, s.Close())
 	noError(t, errors.Join(os.RemoveAll(s.files().First(a).Dir), os.RemoveAll(s.files().First(b).Dir), os.Rename(old, s.files().First(b).Dir)))
 	if err := Check(config.Dir); !Damaged(err) {
@@ -258,7 +257,7 @@ func TestLostFileIsDamage(t *testing.T) {
 			t.Errorf("got %v, want damage", err)
 		}
 	}
-	noError(t, s.Restore(sound.Meta(), content))
+	noError(t, s.Restore(sound.Meta(), sound))
 	if l.mustSet(s); s.Damage() != nil || rowsOf(t, engineOf(t, s, b), "select * from t") != "1 2" {
 		t.Errorf("after a snapshot: %v", s.Damage())
 	}

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
 	"sync"
 	"sync/atomic"
 )
@@ -22,7 +20,7 @@ type Frozen struct {
 	lib *Library
 	// path is a name of the file that identity describes.
 	path           string
-	identity       fs.FileInfo
+	identity       *fileID
 	size, pageSize int64
 	scratch        Scratch
 
@@ -44,6 +42,8 @@ type Scratch interface {
 
 // ErrReplaced reports that the name of a database belongs to another file than before, or to none.
 var ErrReplaced = errors.New("the file of the database was replaced or removed")
+
+var errFrozenClosed = errors.New("the frozen database is closed")
 
 // Freeze returns the content that a connection sees in its read transaction, which the caller can end afterwards. The
 // database must have a write-ahead log, and the connection must not be read-only. path is a name of its file. A hard
@@ -166,8 +166,8 @@ func (f *Frozen) read(file *rawFile, b []byte, offset int64) error {
 
 func (f *Frozen) open() (*rawFile, error) {
 	file, err := f.lib.openRaw(f.path)
-	now, missing := os.Stat(f.path)
-	if errors.Is(missing, fs.ErrNotExist) || missing == nil && !os.SameFile(now, f.identity) {
+	now, missing := identify(f.path)
+	if missing == nil && !now.is(f.identity) {
 		missing = ErrReplaced
 	}
 	if missing == nil {
@@ -196,7 +196,7 @@ func (f *Frozen) Close() {
 	frozenFiles.remove(f)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.err, f.places = fs.ErrClosed, nil
+	f.err, f.places = errFrozenClosed, nil
 }
 
 // frozenFiles contains all Frozen of the process that are open.
@@ -227,11 +227,11 @@ func (s *frozenSet) remove(f *Frozen) {
 }
 
 // of returns those of a file, and the number of changes so far.
-func (s *frozenSet) of(identity fs.FileInfo) (list []*Frozen, changes uint64) {
+func (s *frozenSet) of(identity *fileID) (list []*Frozen, changes uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for f := range s.all {
-		if os.SameFile(f.identity, identity) {
+		if f.identity.is(identity) {
 			list = append(list, f)
 		}
 	}

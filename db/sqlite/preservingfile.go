@@ -1,9 +1,7 @@
 package sqlite
 
 import (
-	"io/fs"
 	"math"
-	"os"
 
 	"modernc.org/libc"
 	lib "modernc.org/sqlite/lib"
@@ -13,7 +11,7 @@ import (
 // that are about to change. Every such connection needs it, because the last one makes a checkpoint when it is closed.
 type preservingFile struct {
 	layer
-	identity fs.FileInfo
+	identity *fileID
 	// frozen contains those of the file after so many changes of frozenFiles.
 	frozen  []*Frozen
 	changes uint64
@@ -21,7 +19,7 @@ type preservingFile struct {
 
 // preserveFile replaces the methods of a file that was just opened, and returns the result of xOpen.
 func (v *vfs) preserveFile(tls *libc.TLS, name, file uintptr) int32 {
-	identity, err := os.Stat(goString(name))
+	identity, err := identify(goString(name))
 	if err != nil { // it was removed meanwhile
 		abortOpen(tls, file)
 		return lib.SQLITE_CANTOPEN

@@ -2,7 +2,6 @@ package sqlite
 
 import (
 	"fmt"
-	"io/fs"
 	"runtime"
 	"sync/atomic"
 	"time"
@@ -28,7 +27,7 @@ type vfs struct {
 	pace    *Pace
 	view    *View
 	// identity describes the database file if the connection can write it, see preservingFile.
-	identity fs.FileInfo
+	identity *fileID
 	// mapped is the layer of the database file, or nil if the connection has no memory map.
 	mapped *mappedFile
 	// operations and waiting are those of the Options.

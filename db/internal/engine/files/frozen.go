@@ -17,7 +17,7 @@ const ErrReplaced model.Interruption = "a database was replaced while it was cop
 type Frozen struct {
 	generation Generation
 	scratch    *Scratch
-	// link is a name for the file in the temporary directory, at which there may be no file.
+	// link is a name for the file in the directory of snapshots, at which there may be no file.
 	link string
 	// ready is closed when pages or err is set.
 	ready chan struct{}

@@ -20,6 +20,8 @@ const (
 	scratchShare = 4
 	// maxScratch is the limit of sqlite.Scratch.
 	maxScratch = 1<<41 - scratchStep
+	// scratchName is the form of the names in SnapshotDir that snapshot.Clean removes after a crash.
+	scratchName = "outgoing-%s.sqlite"
 )
 
 // Scratch is the temporary file in which one job keeps the pages that change while it reads, see sqlite.Frozen. When
@@ -56,14 +58,16 @@ func (d *Disk) EndScratches(why error) {
 // linkNumber makes the names of links unique within the process.
 var linkNumber atomic.Int64
 
-// link returns a new name in the temporary directory, and reports whether it has become a hard link to a file.
+// link returns a new name in SnapshotDir, and reports whether it has become a hard link to a file.
 func (s *Scratch) link(path string) (name string, isLinked bool) {
-	name = filepath.Join(s.disk.TempDir(), fmt.Sprintf("frozen-%d", linkNumber.Add(1)))
+	name = filepath.Join(s.disk.SnapshotDir, fmt.Sprintf(scratchName, fmt.Sprint("link-", linkNumber.Add(1))))
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// Windows cannot remove a link to an open file.
-	if s.err != nil || runtime.GOOS == "windows" || os.Link(path, name) != nil {
+	if s.err != nil || runtime.GOOS == "windows" { // which cannot remove a link to an open file
 		return name, false
+	}
+	if os.MkdirAll(s.disk.SnapshotDir, directoryPerm) != nil || os.Link(path, name) != nil {
+		return name, false // some file systems have no links
 	}
 	s.links = append(s.links, name)
 	return name, true
@@ -114,12 +118,19 @@ func (s *Scratch) grow(bytes int64) (offset int64, _ *os.File, _ error) {
 		err = s.disk.CheckRoom("copy of the pages that changed meanwhile", bytes+scratchStep)
 	}
 	if err == nil && s.file == nil {
-		s.file, err = s.disk.CreateTemp()
+		s.file, err = s.create()
 	}
 	if err != nil {
 		return 0, nil, s.fail(err)
 	}
 	return offset, s.file, nil
+}
+
+func (s *Scratch) create() (*os.File, error) {
+	if err := os.MkdirAll(s.disk.SnapshotDir, directoryPerm); err != nil {
+		return nil, err
+	}
+	return os.CreateTemp(s.disk.SnapshotDir, fmt.Sprintf(scratchName, "pages-*"))
 }
 
 // ReadAt implements io.ReaderAt.
