@@ -110,6 +110,26 @@ func TestFullDiskEndsOnlyTheJob(t *testing.T) {
 	}
 }
 
+// A job that no longer grows still gives way when the disk has only its reserve left.
+func TestShrinkEndsLargeJobs(t *testing.T) {
+	t.Parallel()
+	l, e := newLog(t), openEngine(t, Config{Reserve: 4 << 20})
+	var free atomic.Int64
+	free.Store(1 << 40)
+	e.disk.FreeSpace = func(string) (int64, error) { return free.Load(), nil }
+	l.bootstrap(nil)
+	l.must(e, fillLarge)
+	large := snapshotOf(t, e) // all its pages are in the log
+	emptyLog(t, e)
+	small := snapshotOf(t, e)
+	free.Store(e.config.Reserve)
+	noError(t, e.set.Shrink())
+	_, ended := bytesOf(large)
+	if _, err := bytesOf(small); err != nil || !Full(ended) {
+		t.Errorf("the small snapshot returns %v, and the large one %v", err, ended)
+	}
+}
+
 func TestDropRowsEndsSnapshots(t *testing.T) {
 	t.Parallel()
 	l, e := openAt(t, NewestVersion)

@@ -31,8 +31,10 @@ func (s *Set) Written() int64 { return s.root.writtenByAll.Load() }
 // Owed returns the bytes by which the files of the databases must still grow, for pages in their write-ahead logs.
 func (s *Set) Owed() int64 { return s.root.disk.Owed() }
 
-// Shrink calls Engine.Shrink for each open database. Closing has shrunk the others.
+// Shrink calls Engine.Shrink for each open database. Closing has shrunk the others. On a full disk, it also ends the
+// checks, backups and snapshots that keep many changed pages.
 func (s *Set) Shrink() (err error) {
+	s.root.disk.TrimScratches()
 	for _, e := range s.Awake() {
 		if e.rehearsals.Current() == nil { // the others must not wait for it
 			err = errors.Join(err, e.Shrink())

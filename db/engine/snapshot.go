@@ -63,7 +63,9 @@ func (e *Engine) imageOf(ctx context.Context, g *files.Generation, f *files.Held
 	if err := errors.Join(err, f.Close()); err != nil {
 		return nil, errors.Join(fmt.Errorf("reading the database for a snapshot: %w", err), content.Close())
 	}
-	return snapshot.Of(ctx, e.config.SnapshotDir, e.Cluster(), f.State.Base, content, content.Size())
+	image, err := snapshot.Of(ctx, e.config.SnapshotDir, e.Cluster(), f.State.Base, content, content.Size())
+	e.reportDamage(f.ID, f.Generation, err) // the check has not read the free pages
+	return image, err
 }
 
 // asReader avoids an interface that contains a nil pointer.

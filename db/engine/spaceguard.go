@@ -55,6 +55,7 @@ func (e *Engine) guardSpace(h *txn.Hold) {
 	if model.SQLiteCode(err) == sqlite.CodeBusy {
 		e.log.Warn("ending the reads of this node: they keep the write-ahead log of SQLite, " +
 			"for which the disk has no more space")
+		e.disk.EndScratches(errCrowded) // a job keeps the log while it saves the pages in it
 		err = e.alone(h, errCrowded, func() error { return h.Writer().EmptyLog(guardGraceMillis) })
 	}
 	e.checkpointer.Report(err)

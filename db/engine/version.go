@@ -120,6 +120,9 @@ func (e *Engine) useVersion(h *txn.Hold, version Version) error {
 			err = errors.Join(h.Writer().KeepLog(), h.CloseWriter())
 		}
 		next := *e.generation.Load()
+		if next.Version.Library != version.Library {
+			e.disk.EndScratches(ErrSwitched) // a snapshot that is being sent reads through the former library
+		}
 		next.Version = version
 		e.generation.Store(&next)
 		return errors.Join(err, e.reopen(h))

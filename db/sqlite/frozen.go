@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -61,8 +62,22 @@ func Freeze(snapshot *Conn, path string, scratch Scratch) (*Frozen, error) {
 		lib: snapshot.lib, path: path, identity: snapshot.vfs.identity, size: pages.size, pageSize: pages.pageSize,
 		scratch: scratch, places: make([]uint32, pages.size/pages.pageSize),
 	}
-	page := make([]byte, f.pageSize)
-	err = snapshot.eachLoggedPage(func(number uint32) error {
+	if err := f.saveLogged(snapshot, pages); err != nil {
+		return nil, fmt.Errorf("freezing a database: %w", err)
+	}
+	// Until the transaction ends, checkpoints write only the pages that are saved by now.
+	frozenFiles.add(f)
+	return f, nil
+}
+
+// saveLogged saves the pages of a transaction that the database file lacks, or that a checkpoint may be writing.
+func (f *Frozen) saveLogged(snapshot *Conn, pages *View) error {
+	file, err := snapshot.databaseFile()
+	if err != nil {
+		return err
+	}
+	page, stored := make([]byte, f.pageSize), make([]byte, f.pageSize)
+	return snapshot.eachLoggedPage(func(number uint32, isMoved bool) error {
 		i := int64(number) - 1
 		if i < 0 || i >= int64(len(f.places)) || f.places[i] != 0 {
 			return nil
@@ -70,14 +85,14 @@ func Freeze(snapshot *Conn, path string, scratch Scratch) (*Frozen, error) {
 		if err := pages.base(page, i*f.pageSize); err != nil {
 			return err
 		}
+		if isMoved {
+			err := readFile(snapshot.tls, methodsOf(file), file, stored, i*f.pageSize, f.pageSize)
+			if err != nil || bytes.Equal(page, stored) {
+				return err
+			}
+		}
 		return f.save(i, page)
 	})
-	if err != nil {
-		return nil, fmt.Errorf("freezing a database: %w", err)
-	}
-	// Until the transaction ends, checkpoints write only the pages that are saved by now.
-	frozenFiles.add(f)
-	return f, nil
 }
 
 // save stores the page at an index. The caller holds f.mu, or is the only one who knows f.

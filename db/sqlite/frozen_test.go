@@ -188,6 +188,23 @@ func TestFrozenBesideCheckpoints(t *testing.T) {
 	}
 }
 
+// A checkpoint skips the pages that a later commit has cut off, although an earlier transaction still reads them.
+func TestFrozenAfterShrinking(t *testing.T) {
+	path := tempFile(t)
+	writer := mustOpen(t, path, WriterOptions(NewClock()))
+	mustExec(t, writer, fillT)
+	m, err := freezeAfter(t, path, 1<<30, func() {
+		mustExec(t, writer, "DELETE FROM t WHERE id > 100; PRAGMA incremental_vacuum")
+		checkpoint(t, writer, CheckpointPassive)
+	})
+	if err == nil {
+		err = m.compare()
+	}
+	if err != nil {
+		t.Error(err)
+	}
+}
+
 func TestFrozenView(t *testing.T) {
 	path := tempFile(t)
 	writer := mustOpen(t, path, WriterOptions(NewClock()))

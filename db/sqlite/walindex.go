@@ -22,12 +22,12 @@ const (
 type shmMapMethod = func(tls *libc.TLS, file uintptr, region, size, extend int32, out uintptr) int32
 
 // eachLoggedPage calls use with the number of each page that may be different in the database file and in the read
-// transaction of the connection. It may also name other pages, and some twice.
+// transaction of the connection, from the newest frame to the oldest. It may also name other pages, and some twice.
+// isMoved reports that a checkpoint has passed the frame, so that none will write it any more.
 //
-// These are the pages of the frames that no checkpoint has moved. They include the frames after the transaction's
-// snapshot, because a checkpoint skips a page that has such a frame. SQLite can reuse the log meanwhile only if the
-// transaction reads nothing from it.
-func (c *Conn) eachLoggedPage(use func(number uint32) error) error {
+// Such a page need not be in the file: a checkpoint skips those that have a later frame, or that are beyond the later
+// end of the database. SQLite can reuse the log meanwhile only if the transaction reads nothing from it.
+func (c *Conn) eachLoggedPage(use func(number uint32, isMoved bool) error) error {
 	if rc := c.lib.FileControl(c.tls, c.db, 0, lib.SQLITE_FCNTL_JOURNAL_POINTER, c.mem+slotA); rc != lib.SQLITE_OK {
 		return c.failure(rc)
 	}
@@ -41,25 +41,34 @@ func (c *Conn) eachLoggedPage(use func(number uint32) error) error {
 	}
 	moved := atomic.LoadUint32(at[uint32](region + movedOffset)) // first, so that last is what that checkpoint has seen
 	last := atomic.LoadUint32(at[uint32](region + lastFrameOffset))
-	for slot := moved + headerFrames; slot < last+headerFrames; slot++ {
-		if slot%regionFrames == 0 || slot == moved+headerFrames {
+	for frame := last; frame > 0; frame-- {
+		slot := frame - 1 + headerFrames
+		if frame == last || slot%regionFrames == regionFrames-1 {
 			if region, err = c.indexRegion(slot / regionFrames); err != nil {
 				return err
 			}
 		}
-		if err := use(atomic.LoadUint32(at[uint32](region + uintptr(slot%regionFrames)*4))); err != nil {
+		if err := use(atomic.LoadUint32(at[uint32](region+uintptr(slot%regionFrames)*4)), frame <= moved); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// indexRegion returns the address of a region of the index.
-func (c *Conn) indexRegion(number uint32) (uintptr, error) {
+// databaseFile returns the sqlite3_file of the main database.
+func (c *Conn) databaseFile() (uintptr, error) {
 	if rc := c.lib.FileControl(c.tls, c.db, 0, lib.SQLITE_FCNTL_FILE_POINTER, c.mem+slotA); rc != lib.SQLITE_OK {
 		return 0, c.failure(rc)
 	}
-	file := *at[uintptr](c.mem + slotA)
+	return *at[uintptr](c.mem + slotA), nil
+}
+
+// indexRegion returns the address of a region of the index.
+func (c *Conn) indexRegion(number uint32) (uintptr, error) {
+	file, err := c.databaseFile()
+	if err != nil {
+		return 0, err
+	}
 	rc := function[shmMapMethod](methodsOf(file).FxShmMap)(c.tls, file, int32(number), regionBytes, 0, c.mem+slotA)
 	if region := *at[uintptr](c.mem + slotA); rc == lib.SQLITE_OK && region != 0 {
 		return region, nil

@@ -247,7 +247,8 @@ func (c *Checkpointer) checkpoint() {
 	length, before := c.logBytes.Load(), c.lastLogBytes
 	c.lastLogBytes = length
 	if err == nil && length >= resetBytes && !c.readOutlasts() {
-		if _, err = c.repeatFirstStep(); err == nil { // so that reads wait only for the frames after these
+		_, err = c.repeatFirstStep() // so that reads wait only for the frames after these
+		if err == nil && !c.readOutlasts() {
 			c.reset(min(length, before) >= blockReadsBytes)
 			return
 		}

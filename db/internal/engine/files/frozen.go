@@ -87,9 +87,10 @@ func (f *Frozen) explain(err error) error {
 	return err
 }
 
-// Close ends the saving of pages.
+// Close ends the saving of pages, and lets a database that was removed meanwhile free its space.
 func (f *Frozen) Close() {
 	if <-f.ready; f.pages != nil {
 		f.pages.Close()
 	}
+	f.scratch.unlink(f.link)
 }

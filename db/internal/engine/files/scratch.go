@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 )
@@ -55,6 +56,27 @@ func (d *Disk) EndScratches(why error) {
 	}
 }
 
+// TrimScratches ends the jobs whose Scratch is large, if the disk has only its reserve left. Writes are refused then,
+// so the Scratch would not notice that by itself.
+func (d *Disk) TrimScratches() {
+	for key := range d.scratches.Range {
+		s := key.(*Scratch)
+		s.mu.Lock()
+		if err := s.checkRoom(0); err != nil {
+			s.fail(err)
+		}
+		s.mu.Unlock()
+	}
+}
+
+// checkRoom returns an error if the disk is too full for the Scratch and so many further bytes. The caller holds s.mu.
+func (s *Scratch) checkRoom(bytes int64) error {
+	if s.size <= s.disk.Reserve/scratchShare {
+		return nil
+	}
+	return s.disk.CheckRoom("copy of the pages that changed meanwhile", bytes+scratchStep)
+}
+
 // linkNumber makes the names of links unique within the process.
 var linkNumber atomic.Int64
 
@@ -71,6 +93,15 @@ func (s *Scratch) link(path string) (name string, isLinked bool) {
 	}
 	s.links = append(s.links, name)
 	return name, true
+}
+
+// unlink removes a name that link has returned. If that fails, Close tries again and returns the error.
+func (s *Scratch) unlink(name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if i := slices.Index(s.links, name); i >= 0 && os.Remove(name) == nil {
+		s.links = slices.Delete(s.links, i, i+1)
+	}
 }
 
 // Append implements sqlite.Scratch.
@@ -114,8 +145,8 @@ func (s *Scratch) grow(bytes int64) (offset int64, _ *os.File, _ error) {
 	switch {
 	case s.size > maxScratch:
 		err = fmt.Errorf("%w: more than %d bytes have changed meanwhile", ErrBackupSpace, int64(maxScratch))
-	case offset/scratchStep != s.size/scratchStep && s.size > s.disk.Reserve/scratchShare:
-		err = s.disk.CheckRoom("copy of the pages that changed meanwhile", bytes+scratchStep)
+	case offset/scratchStep != s.size/scratchStep:
+		err = s.checkRoom(bytes)
 	}
 	if err == nil && s.file == nil {
 		s.file, err = s.create()
