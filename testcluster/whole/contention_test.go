@@ -37,7 +37,6 @@ func (c *Client) increment(ctx context.Context, ids ...int) error {
 }
 
 // TestConflictRates counts the conflicts of clients that are 1 ms away, after each has committed once.
-// docs/performance.md has its figures.
 func TestConflictRates(t *testing.T) {
 	t.Parallel()
 	clients, each := sized(16, 64), sized(10, *commitsEach)
