@@ -193,7 +193,9 @@ func TestReadersThatRollBackOverlap(t *testing.T) {
 	t.Parallel()
 	Start(t, Options{Nodes: 1, Configure: keepPower}, func(c *Cluster) {
 		first, second := c.Client(), c.Client()
-		read := func(client *Client) error { return errors.Join(client.Exec(concurrent), client.Exec("select n from pot")) }
+		read := func(client *Client) error {
+			return errors.Join(client.Exec(concurrent), client.Exec("select n from pot"))
+		}
 		c.must(errors.Join(first.Exec("create table pot(n)"), read(first), first.Exec("rollback")))
 		time.Sleep(promptly)
 		c.atOnce("two reads", func() error { return errors.Join(read(first), read(second)) })
