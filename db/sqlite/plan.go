@@ -1,7 +1,6 @@
 package sqlite
 
 import (
-	"bytes"
 	"encoding/binary"
 	"unsafe"
 
@@ -31,8 +30,8 @@ type plan struct {
 	marked, small uint32
 	// reusable reports that the program is valid for runs that agree with the following fields.
 	reusable bool
-	// seen is the result of appendSeen.
-	seen []byte
+	// seen is the result of appendSeen. A slice would keep programs from comparing a Stmt.
+	seen string
 	// flags and length are compiledFlags and LimitLength at the compilation. stepIsolated changes the flags for
 	// some runs, and a lower limit can make the compilation fail.
 	flags  uint64
@@ -85,7 +84,7 @@ func (s *Stmt) planFits() bool {
 	}
 	var buffer [64]byte
 	seen, complete := s.appendSeen(buffer[:0])
-	return complete && bytes.Equal(seen, p.seen)
+	return complete && string(seen) == p.seen
 }
 
 // takeMarks describes the program that has just been compiled for the present arguments.
@@ -94,7 +93,9 @@ func (s *Stmt) takeMarks() {
 	p.compilations, p.marked, p.small = v.FaCounter[lib.SQLITE_STMTSTATUS_REPREPARE], v.Fexpmask, v.Fsmimask
 	v.Fexpmask, v.Fsmimask = 0, 0
 	p.flags, p.length = c.compiledFlags(), c.Limit(LimitLength, -1)
-	p.seen, p.reusable = s.appendSeen(p.seen[:0])
+	var buffer [64]byte
+	seen, complete := s.appendSeen(buffer[:0])
+	p.seen, p.reusable = string(seen), complete
 	if !p.reusable && s.hasText(maxSeen) {
 		s.cacheable = false // the program may contain a large argument, as the prefix of a pattern
 	}

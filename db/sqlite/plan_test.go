@@ -191,7 +191,7 @@ func TestIdlePlansKeepNoLargeArgument(t *testing.T) {
 		} {
 			runCached(t, c, sql, args...)
 			s := handleOf(t, c, sql)
-			size := int(c.lib.StmtStatus(c.tls, s.handle, lib.SQLITE_STMTSTATUS_MEMUSED, 0)) + cap(s.plan.seen)
+			size := int(c.lib.StmtStatus(c.tls, s.handle, lib.SQLITE_STMTSTATUS_MEMUSED, 0)) + len(s.plan.seen)
 			expanded := lib.Xsqlite3_expanded_sql(c.tls, s.handle)
 			if got := goString(expanded); got != strings.ReplaceAll(sql, "?", "NULL") || size > len(large)/2 {
 				t.Errorf("%s: after %.5v, the statement takes %d bytes and is %.80s", mode, args, size, got)

@@ -24,5 +24,8 @@ var reasons = []reason{
 	{"db/sqltext", "ParseUpsert", "upserts get reserved ids, and ParseInsert has promised to refuse them"},
 	{"db/sqlite", "Freeze Frozen Scratch ErrReplaced", "only the binding sees the writes of checkpoints"},
 	{"snapshot", "Of Content Image.HasFailed", "a snapshot reads the frozen databases instead of a copy"},
+	{"transport/wire/sqlpb", "Begin.Adaptable Begin.GetAdaptable Done.Adapted Done.GetAdapted",
+		"a client consents to sql.transactions=always-concurrent, and learns that it applies"},
+	{"transport/wire/sqlpb", "Begin.Brief Begin.GetBrief", "the check of a lazy write must not wait for snapshots"},
 	{"db/archive/s3", "Options.Logger", "it warns of ignored settings"},
 }
