@@ -28,7 +28,7 @@ var (
 )
 
 // pageFunctions are the functions of the script for a page. The reader continues when a node is ready, which a joining
-// voter is only with its vote.
+// voter is only with its vote. A node that was frozen has caught up when the list shows no lag.
 const pageFunctions = `set -eu
 export RSQLD_LISTEN=127.0.0.1:4001 RSQLD_ADDR=127.0.0.1:4001 # they replace the default address
 nodes=0
@@ -39,6 +39,10 @@ node() {
 	until grep -qs 'listening on' node$nodes.log; do kill -0 $!; sleep 0.05; done
 	address=$(sed -n 's/^listening on \([^,]*\),.*/\1/p' node$nodes.log)
 	until rsqld health --ready --addr $address >/dev/null 2>&1; do kill -0 $!; sleep 0.05; done
+}
+resume() {
+	kill -CONT $first
+	until rsqld nodes 2>&1 | grep -Eq '^1,[^,]*,follower,([^,]*,){3}0,'; do sleep 0.05; done # the lag is 0
 }
 `
 
@@ -60,7 +64,7 @@ func firstPage(t *testing.T, page string) string {
 		case language == "":
 			verb, _, _ := strings.Cut(found[0], " ")
 			script += map[string]string{
-				"Press": "kill -STOP $first", "Type": "kill -CONT $first", "Start": "node rsqld",
+				"Press": "kill -STOP $first", "Type": "resume", "Start": "node rsqld",
 			}[verb] + "\n"
 		case language == "sh" && startsNodes.MatchString(code):
 			for line := range strings.Lines(code) {
