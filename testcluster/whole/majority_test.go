@@ -130,6 +130,22 @@ func TestLostPageIsHealedUnderLoad(t *testing.T) {
 	})
 }
 
+// A node that waits long for its snapshot does not make the other voter send a second one.
+func TestSlowHealingNeedsOneSnapshot(t *testing.T) {
+	t.Parallel()
+	withInvoices(t, "default", Options{}, func(v *invoices) {
+		v.Node(1).Exec("create table large as select randomblob(2000000)")
+		v.spoil(v.Node(3), "default", func(page []byte) { clear(page[cap(page)/2 : cap(page)-50_000]) }) // half the file
+		v.control("transfer", "n1")
+		v.Network.Throttle(Between(1, 3), 80_000)
+		v.verify()
+		v.awaitWell()
+		if count := strings.Count(v.History.String(), "sending the snapshot that a peer requested"); count != 1 {
+			v.Errorf("%d snapshots were sent", count)
+		}
+	})
+}
+
 // A wrong leader and its copy do not outvote the right node, also after restarts. The remedy lets that one prevail.
 func TestCopyIsNoVote(t *testing.T) {
 	t.Parallel()

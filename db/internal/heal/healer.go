@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"slices"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -110,8 +109,8 @@ type requests struct {
 	needs atomic.Bool
 	// asked is the node that received the last request.
 	asked atomic.Uint64
-	// sending is held while this node sends a requested snapshot.
-	sending sync.Mutex
+	// served is the node to which this one is sending a requested snapshot, or 0.
+	served atomic.Uint64
 
 	// Only the goroutine of Run uses the fields below. failingSince is when applying began to fail. nextRequest is the
 	// earliest time of the next request.
@@ -231,6 +230,9 @@ func (hl *Healer) reviewDamage(ctx context.Context) {
 
 // requestSnapshot asks the donors for a snapshot until one agrees. tight reports whether the disk may be too small for it.
 func (hl *Healer) requestSnapshot(ctx context.Context, now time.Time, failed error, tight bool) {
+	if _, isArriving := hl.endpoint.ReceivingSnapshot(); isArriving && hl.requests.promised {
+		return
+	}
 	h := &hl.requests
 	h.needs.Store(true)
 	hl.replica.NeedSnapshot(true)
@@ -281,11 +283,14 @@ func (hl *Healer) OfferSnapshot(peer raft.ID, index raft.Index) *fault.Error {
 	if doubt := hl.judge.DoubtIn(engine.DefaultID); doubt != nil {
 		return fault.Busy(fmt.Sprintf("this node cannot execute entry %d either", doubt.Index))
 	}
-	if !hl.requests.sending.TryLock() {
+	if !hl.requests.served.CompareAndSwap(0, uint64(peer)) {
+		if hl.requests.served.Load() == uint64(peer) { // a refusal would make the peer ask another node for a second one
+			return nil
+		}
 		return fault.Busy("this node is sending another snapshot")
 	}
 	hl.life.Go(func() {
-		defer hl.requests.sending.Unlock()
+		defer hl.requests.served.Store(0)
 		if err := hl.sendRequestedSnapshot(peer, index); err != nil {
 			hl.log.Warn("cannot send the snapshot that a peer requested", "node", hl.self.Node, "peer", peer, "err", err)
 		}
