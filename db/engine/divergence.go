@@ -77,7 +77,7 @@ func (s *Set) revise(id DatabaseID, change func(*files.SetPosition)) {
 }
 
 // UseKeeper sets who is asked before files are replaced. It must precede the first entry and snapshot.
-func (s *Set) UseKeeper(k files.Keeper) { s.keeper = k }
+func (s *Set) UseKeeper(k files.Keeper) { s.keeper, s.root.disk.Yield = k, k.Yield }
 
 // announce tells the keeper that databases get other files. The caller must hold s.applying.
 func (s *Set) announce(cause files.Cause, index raft.Index, ids ...DatabaseID) {

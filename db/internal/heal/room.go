@@ -80,10 +80,10 @@ const (
 	fitsNot
 )
 
-// fitOf returns how so many bytes of a snapshot fit on this node's disk.
+// fitOf returns how so many bytes of a snapshot fit on this node's disk. Replaced files yield before its rows do.
 func (hl *Healer) fitOf(bytes int64) snapshotFit {
 	switch free, _, unknown := hl.volume.Space(); {
-	case unknown != nil, free >= bytes+disk.DeleteBytes:
+	case unknown != nil, free >= bytes+disk.DeleteBytes, hl.keeper.Yield(bytes + disk.DeleteBytes - free):
 		return fitsBeside
 	case hl.keeper.History.hasDispute(): // its rows may be the only right ones
 	case free+hl.databases.Size() >= bytes+max(disk.DeleteBytes, hl.diskReserve/2):

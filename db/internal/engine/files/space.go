@@ -47,6 +47,8 @@ type Disk struct {
 	Reserve int64
 	// FreeSpace returns the free bytes in a directory. Tests replace it.
 	FreeSpace func(dir string) (int64, error)
+	// Yield is Keeper.Yield, or nil.
+	Yield func(bytes int64) bool
 
 	promises promises
 	// claiming is held while a copy claims its space.
@@ -71,7 +73,8 @@ func (d *Disk) CheckRoom(what string, bytes int64) error { return d.checkRoomIn(
 func (d *Disk) checkRoomIn(dir, what string, bytes int64) error {
 	owed := d.Owed()
 	free, err := d.FreeSpace(dir)
-	if free = max(0, free-owed); err == nil && free < bytes+d.Reserve {
+	free = max(0, free-owed)
+	if missing := bytes + d.Reserve - free; err == nil && missing > 0 && (d.Yield == nil || !d.Yield(missing)) {
 		err = fmt.Errorf("%w: %d MiB are free in %s, and the %s takes %d MiB and leaves %d", ErrBackupSpace,
 			free>>20, dir, what, bytes>>20, d.Reserve>>20)
 	}
