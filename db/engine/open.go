@@ -42,43 +42,46 @@ func openDefault(config Config, s *Set) (*Engine, error) {
 		}
 	}
 	e := &Engine{shared: newShared(config), set: s, config: config, log: config.Logger}
-	found, isNew, err := e.find()
-	if err == nil {
-		err = e.open(found, filepath.Join(config.Dir, files.ChangesName), func(h *txn.Hold) (*system.State, error) {
-			return e.openDefaultFile(h, found, isNew)
-		})
-	}
-	if err != nil {
+	if err := e.openCurrent(); err != nil {
 		return nil, fmt.Errorf("opening the database in %s: %w", config.Dir, err)
 	}
 	return e, nil
 }
 
-// find returns the current generation with its execution version. It refuses an unknown format before any data is
-// changed.
-func (e *Engine) find() (found files.Generation, isNew bool, err error) {
+// openCurrent opens the current generation of default with its execution version. It refuses an unknown format before
+// any data is changed.
+func (e *Engine) openCurrent() error {
 	if err := e.disk.EmptyTempDir(); err != nil {
-		return found, false, err
+		return err
 	}
-	found, isNew, err = files.FindGeneration(e.config.Dir)
+	found, isNew, err := files.FindGeneration(e.config.Dir)
 	if err != nil {
-		return found, false, err
+		return err
 	}
-	stored := new(system.State)
+	// While the first connection is open, the writer need not recover the write-ahead log again.
+	stored, closeFirst := new(system.State), func() error { return nil }
 	if !isNew {
-		stored, err = e.config.storedMeta(found.File())
-		if err != nil {
-			return found, false, err
+		var first *sqlite.Conn
+		if first, stored, err = e.config.openMeta(found.File()); err != nil {
+			return err
 		}
+		closeFirst = first.Close
 	}
 	if stored.HasCatalog() && e.set == nil {
-		return found, false, errNeedsSet
+		return errors.Join(errNeedsSet, closeFirst())
 	}
-	found.Version, err = e.config.version(stored.Execution)
-	if err != nil {
+	if found.Version, err = e.config.version(stored.Execution); err != nil {
 		e.log.Error("this node applies no entries", "err", err)
 	}
-	return found, isNew, nil
+	if found.Version.Library != e.config.newestLibrary() { // two copies of SQLite would release each other's locks
+		if err := closeFirst(); err != nil {
+			return err
+		}
+	}
+	err = e.open(found, filepath.Join(e.config.Dir, files.ChangesName), func(h *txn.Hold) (*system.State, error) {
+		return e.openDefaultFile(h, found, isNew)
+	})
+	return errors.Join(err, closeFirst())
 }
 
 // fileOpener opens the file of an engine, and returns its state.

@@ -55,16 +55,30 @@ func (c *Config) versionText() string {
 // storedMeta returns the row of _rsqld_meta of a database that no connection has open. Every SQLite can read
 // databases of earlier versions.
 func (c *Config) storedMeta(path string) (*system.State, error) {
-	o := sqlite.CheckpointOptions()
-	o.Library = c.Versions[len(c.Versions)-1].Library
-	o.Configs = append(o.Configs, sqlite.ConfigValue{Config: sqlite.ConfigNoCheckpointOnClose, On: true})
-	conn, err := sqlite.Open(path, o)
+	conn, s, err := c.openMeta(path)
 	if err != nil {
 		return nil, err
 	}
-	s := new(system.State)
-	return s, errors.Join(s.LoadMeta(conn), conn.Close())
+	return s, conn.Close()
 }
+
+// openMeta returns the row of _rsqld_meta of a database, and the connection of the newest SQLite that has read it.
+func (c *Config) openMeta(path string) (*sqlite.Conn, *system.State, error) {
+	o := sqlite.CheckpointOptions()
+	o.Library = c.newestLibrary()
+	o.Configs = append(o.Configs, sqlite.ConfigValue{Config: sqlite.ConfigNoCheckpointOnClose, On: true})
+	conn, err := sqlite.Open(path, o)
+	if err != nil {
+		return nil, nil, err
+	}
+	s := new(system.State)
+	if err := s.LoadMeta(conn); err != nil {
+		return nil, nil, errors.Join(err, conn.Close())
+	}
+	return conn, s, nil
+}
+
+func (c *Config) newestLibrary() *sqlite.Library { return c.Versions[len(c.Versions)-1].Library }
 
 // Execution returns the number of the execution version in use, or 0 before Bootstrap.
 func (e *Engine) Execution() uint32 { return e.State().Execution.Version }
