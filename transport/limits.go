@@ -61,8 +61,8 @@ type Limits struct {
 	JoinRequest time.Duration
 	// JoinAnswer is the maximum duration of OnJoin. Default: 15 s.
 	JoinAnswer time.Duration
-	// SnapshotStall is the maximum time without progress of a snapshot transfer, SnapshotInstall that for its
-	// installation. Defaults: 30 s and 10 min.
+	// SnapshotStall is the maximum time without progress of a snapshot transfer, SnapshotInstall that for the
+	// installation of each 4 GiB. Defaults: 30 s and 10 min.
 	SnapshotStall   time.Duration
 	SnapshotInstall time.Duration
 	// PeerSilence is the time without messages after which the connection with a peer counts as lost. Idle peers send

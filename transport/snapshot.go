@@ -42,6 +42,9 @@ const (
 	snapshotAhead = 2
 	// keptChunk is the capacity of the buffers that the stream of a snapshot reuses for all chunks.
 	keptChunk = 2 * maxChunk
+	// installStep is the number of bytes for which an installation gets Limits.SnapshotInstall. The receiver copies the
+	// named databases out of the snapshot, and no message reports that.
+	installStep = 4 << 30
 )
 
 // errStalled is the cause of cancelling a transfer without progress.
@@ -188,7 +191,7 @@ func (s *snapshotSender) send(stream snapshotStream, manifest *peerpb.SnapshotMa
 			}
 		}
 	}
-	s.timer.Reset(s.limits.SnapshotInstall)
+	s.timer.Reset(s.limits.SnapshotInstall * time.Duration(1+manifest.Size/installStep))
 	receipt := new(peerpb.SnapshotReceipt)
 	if err := errors.Join(stream.CloseWrite(), stream.recv(receipt, maxReceipt)); err != nil {
 		return err
