@@ -78,7 +78,7 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 	n.keeper.NoteVote(recovered.HardState)
 	machine := heal.Machine(n.measured.Machine(n.databases, n.tracer), n.onDoubt, n.databases.Waiting)
 	n.replica, err = replica.Open(replica.Config{
-		Archived: archivedIndex,
+		Archived: archivedIndex, LogSizes: n.logSizes,
 		ID:       n.self.Node, Seed: n.config.seed(), Recovered: recovered,
 		WAL:             measure.TraceLog(heal.Log(log, n.databases.Verdicts(), n.keeper.NoteVote), n.tracer),
 		Machine:         n.keeper.Watch(machine, log),
@@ -216,6 +216,7 @@ func (n *Node) start() {
 		n.followMembers, n.members.Run, n.peers.Seek, n.followLeader, n.clock.Monitor,
 		n.progress.CatchUp, n.progress.Monitor, n.stores.MaintainSpace, n.trust.Run, n.sessions.MonitorUsers,
 		n.healer.Run, n.repairer.Run, n.stores.RemoveAbandoned, n.healer.MonitorChains, n.upgrader.Run, n.verifier.Monitor,
+		n.sizeLog,
 	} {
 		n.life.Go(func() { loop(n.life.Context()) })
 	}

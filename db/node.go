@@ -88,6 +88,9 @@ type Node struct {
 	report     *report.Reporter
 	admin      *admin.Admin
 
+	// retention contains the present sizes of the log. It is nil until all parts are ready.
+	retention atomic.Pointer[disk.LogSizes]
+
 	archive atomic.Pointer[archive.Uploader] // nil without an archive
 	fitness sync.Mutex                       // guards unfit
 	unfit   bool                             // the core knows that this node should not lead
@@ -125,7 +128,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	n.volume = disk.NewVolume(disk.VolumeConfig{Dir: n.dir, DiskSpace: n.config.DiskSpace})
 	_, size, err := n.volume.Space()
 	if err == nil {
-		n.config.fitDisk(size)
+		n.config.fitDisk(size, n.memory.Limit())
 		err = n.openParts(ctx)
 	}
 	if err != nil {

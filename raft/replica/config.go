@@ -79,6 +79,9 @@ type Config struct {
 	// Archived, if not nil, returns the newest entry that an archive contains. The log keeps later ones up to its limit.
 	// It must not block.
 	Archived func() raft.Index
+	// LogSizes, if not nil, returns the present values of Limits.KeepLogBytes and Limits.MaxLogBytes. They must be no
+	// smaller than those. It must not block.
+	LogSizes func() (keep, limit int64)
 	// OnApplied, if not nil, is called after each batch with the new applied index. The next batch waits until it
 	// returns.
 	OnApplied func(raft.Index)

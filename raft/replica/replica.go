@@ -125,6 +125,9 @@ func build(cfg Config, node *raft.Node, applied raft.Index) *Replica {
 	}
 	r.retention = NewRetention(cfg.WAL, cfg.Limits)
 	r.retention.archived = cfg.Archived
+	if cfg.LogSizes != nil {
+		r.retention.sizes = cfg.LogSizes
+	}
 	r.calls.New = func() any { return newCall() }
 	r.applier = newApplierLoop(NewApplier(cfg.WAL, cfg.Machine, r.waiters, applied, cfg.Limits, cfg.OnApplied), r.inbox, r.mayCollect)
 	r.loader = newLoader(cfg.WAL, r.inbox)

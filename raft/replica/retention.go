@@ -9,7 +9,7 @@ import (
 // Retention decides which entries the log keeps. The log always keeps entries that the state machine has not applied.
 //
 //   - It keeps the newest KeepLogBytes and the entries of the last KeepLogTime, so that a peer needs no snapshot after
-//     a short disconnection.
+//     a disconnection.
 //   - It keeps the entries that a connected peer lacks, and those after a snapshot that a peer is receiving.
 //   - It keeps the entries that are not archived (Config.Archived).
 //   - It never exceeds MaxLogBytes, even if a peer then needs a snapshot.
@@ -21,6 +21,8 @@ type Retention struct {
 	limits Limits
 	// archived returns the newest entry that need not be kept for an archive. It may be nil.
 	archived func() raft.Index
+	// sizes returns KeepLogBytes and MaxLogBytes, see Config.LogSizes.
+	sizes func() (keep, limit int64)
 	// marks record the end of the log at earlier times within KeepLogTime. old is the newest index older than
 	// KeepLogTime. Entries that were in the log at the start have the age of the process.
 	marks []mark
@@ -38,7 +40,11 @@ type mark struct {
 // NewRetention returns the Retention of a log. Through must not be called concurrently with itself, and neither must
 // Pace. Due and AtLimit may be called concurrently with all methods.
 func NewRetention(log Log, limits Limits) *Retention {
-	return &Retention{log: log, limits: limits.withDefaults(), transfers: make(map[raft.ID]*snapshotTransfer)}
+	limits = limits.withDefaults()
+	return &Retention{
+		log: log, limits: limits, transfers: make(map[raft.ID]*snapshotTransfer),
+		sizes: func() (keep, limit int64) { return limits.KeepLogBytes, limits.MaxLogBytes },
+	}
 }
 
 // The log is compacted to MaxLogBytes minus cutSegments, and accepts no entries above MaxLogBytes minus fullSegments.
@@ -50,13 +56,15 @@ const (
 
 // above returns the size of the log at which the given number of segments remain until the limit.
 func (r *Retention) above(segments int64) int64 {
-	return max(r.limits.MaxLogBytes-segments*r.log.SegmentSize(), r.limits.MaxLogBytes/4)
+	_, limit := r.sizes()
+	return max(limit-segments*r.log.SegmentSize(), limit/4)
 }
 
 // Through returns the index up to which the log should be compacted.
 func (r *Retention) Through(now time.Time, status *raft.Status) raft.Index {
 	r.record(now, status.Last.Index)
-	through := min(r.log.Behind(r.limits.KeepLogBytes), r.old)
+	keep, _ := r.sizes()
+	through := min(r.log.Behind(keep), r.old)
 	for _, p := range status.Peers {
 		if p.Alive || p.State == "snapshot" {
 			through = min(through, p.Has)

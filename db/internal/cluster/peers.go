@@ -180,6 +180,12 @@ func (ps *Peers) census() (connected []raft.ID, missing bool) {
 	return connected, missing
 }
 
+// IsAnyMissing reports whether a member is not connected.
+func (ps *Peers) IsAnyMissing() bool {
+	_, missing := ps.census()
+	return missing
+}
+
 // exchangeHints sends the address of this node to connected members and stores the hints in their answers.
 func (ps *Peers) exchangeHints(ctx context.Context, connected []raft.ID) {
 	ctx, cancel := context.WithTimeout(ctx, ps.cluster.AnswerTimeout(QueryTimeout))

@@ -6,8 +6,10 @@ const (
 	// Low is the limit below which a node keeps fewer databases open and runs fewer reads at once.
 	Low = 4096
 
-	// ownFiles are the segments of the log, the default database, snapshots, the archive and the listeners.
-	ownFiles = 128
+	// ownFiles are the default database, snapshots, the archive and the listeners.
+	ownFiles = 64
+	// leastSegments are those of a log of the default size.
+	leastSegments = 64
 	// readerFiles are those of a running read with its temporary files, and of an idle connection.
 	readerFiles = 6
 	// databaseFiles are those of the writer, the checkpointer, an idle reader and the change feed of a database, and
@@ -18,6 +20,8 @@ const (
 // Budget contains the most that a node can afford of each thing that needs descriptors.
 type Budget struct {
 	Readers, Databases int
+	// Segments are the files of the log.
+	Segments int
 	// Arrivals are connections that have not authenticated.
 	Arrivals int
 	// Shared are the sockets of each [Kind] together. Connections with sessions, and those of HTTP clients, reach their
@@ -29,8 +33,10 @@ type Budget struct {
 func Divide(limit int) Budget {
 	files := min(limit/2, max(Low/2, limit/8))
 	sockets := limit - files
-	files -= ownFiles
+	segments := leastSegments + max(0, files-Low/2)/4
+	files -= ownFiles + segments
 	b := Budget{
+		Segments: segments,
 		Readers: max(4, files/3/readerFiles), Databases: max(4, files*2/3/databaseFiles),
 		Arrivals: min(sockets/16, 256),
 	}

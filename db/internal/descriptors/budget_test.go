@@ -5,7 +5,7 @@ import "testing"
 func TestBudgetFitsIntoLimit(t *testing.T) {
 	for limit := 384; limit <= Enough; limit += 61 {
 		b := Divide(limit)
-		files := ownFiles + b.Readers*readerFiles + b.Databases*databaseFiles
+		files := ownFiles + b.Segments + b.Readers*readerFiles + b.Databases*databaseFiles
 		if all := files + b.Arrivals + b.Shared; all > limit {
 			t.Fatalf("%+v needs %d of %d descriptors", b, all, limit)
 		}

@@ -68,6 +68,15 @@ func (m *Monitor) SpaceOf(id raft.ID) wire.Space {
 	return UnknownSpace // the first report is on the way
 }
 
+// Free returns the free bytes of this node after all checkpoints, or 0 if they are unknown.
+func (m *Monitor) Free() int64 {
+	free, _, err := m.volume.Space()
+	if err != nil {
+		return 0 // Check reports it
+	}
+	return max(0, free-m.databases.Owed())
+}
+
 // Check updates the space of this node, and reports changes to the peers and in the log.
 func (m *Monitor) Check() wire.Space {
 	s := m.space

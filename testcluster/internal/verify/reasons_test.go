@@ -27,5 +27,6 @@ var reasons = []reason{
 	{"transport/wire/sqlpb", "Begin.Adaptable Begin.GetAdaptable Done.Adapted Done.GetAdapted",
 		"a client consents to sql.transactions=always-concurrent, and learns that it applies"},
 	{"transport/wire/sqlpb", "Begin.Brief Begin.GetBrief", "the check of a lazy write must not wait for snapshots"},
+	{"raft/replica", "Config.LogSizes", "the sizes of the log follow the data, the disk and the members"},
 	{"db/archive/s3", "Options.Logger", "it warns of ignored settings"},
 }

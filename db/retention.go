@@ -1,0 +1,40 @@
+package db
+
+import (
+	"context"
+	"time"
+
+	"github.com/rsqld/rsqld/db/internal/disk"
+	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/transport"
+)
+
+// returnTime is how long a member still counts as away after it has connected. From then on the leader knows which
+// entries it lacks.
+const returnTime = 30 * time.Second
+
+// logSizes implements replica.Config.LogSizes.
+func (n *Node) logSizes() (keep, limit int64) {
+	if s := n.retention.Load(); s != nil {
+		return s.Keep, s.Limit
+	}
+	// A member may be away, and the log may be that of a large database.
+	most := n.config.logPolicy.Most
+	return most.Keep, most.Limit
+}
+
+// sizeLog adapts the sizes of the log to the data, the disk and the members until the node closes.
+func (n *Node) sizeLog(ctx context.Context) {
+	var awayUntil time.Time
+	for {
+		if n.peers.IsAnyMissing() {
+			awayUntil = time.Now().Add(returnTime)
+		}
+		n.retention.Store(new(n.config.logPolicy.Sizes(disk.LogFacts{
+			Data: n.databases.Size(), Log: n.wal.Size(), Free: n.disk.Free(), IsMemberAway: time.Now().Before(awayUntil),
+		})))
+		if !task.Sleep(ctx, transport.UntilNext(disk.SpaceInterval)) {
+			return
+		}
+	}
+}
