@@ -79,7 +79,7 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 	machine := heal.Machine(n.measured.Machine(n.databases, n.tracer), n.onDoubt, n.databases.Waiting)
 	n.replica, err = replica.Open(replica.Config{
 		Archived: archivedIndex, LogSizes: n.logSizes,
-		ID:       n.self.Node, Seed: n.config.seed(), Recovered: recovered,
+		ID: n.self.Node, Seed: n.config.seed(), Recovered: recovered,
 		WAL:             measure.TraceLog(heal.Log(log, n.databases.Verdicts(), n.keeper.NoteVote), n.tracer),
 		Machine:         n.keeper.Watch(machine, log),
 		Transport:       measure.TraceTransport(n.endpoint, n.tracer),

@@ -37,7 +37,7 @@ func Divide(limit int) Budget {
 	files -= ownFiles + segments
 	b := Budget{
 		Segments: segments,
-		Readers: max(4, files/3/readerFiles), Databases: max(4, files*2/3/databaseFiles),
+		Readers:  max(4, files/3/readerFiles), Databases: max(4, files*2/3/databaseFiles),
 		Arrivals: min(sockets/16, 256),
 	}
 	b.Shared = sockets - b.Arrivals
