@@ -289,6 +289,20 @@ figures: build ## Measure start, failover, distances, imports, long readers, sna
 bench: ## Measure all workloads on three processes, and reads in one (RSQLD_FLOOR names a program to write beside)
 	@$(GO) test -tags figures -timeout 1800s -count=1 -v -run TestFigureBench $(FIGURES) | $(call show,^(figure|FAIL|ok|panic|.*_test.go))
 
+# The output of these two is not filtered, because awk may hold lines back.
+large: ## Measure all or some JOBS of maintenance under load at SIZES (0.5,5) GB, with the databases kept in CACHE and with PROFILES of the node (Linux)
+	@$(GO) test -tags figures -timeout 0 -count=1 -v -run '^TestLarge$$' $(FIGURES) $(if $(SIZES),-large.sizes $(SIZES)) \
+		$(if $(JOBS),-large.jobs $(JOBS)) $(if $(TIME),-large.baseline $(TIME)) $(if $(CACHE),-large.cache "$(abspath $(CACHE))") \
+		$(if $(PROFILES),-large.profiles "$(abspath $(PROFILES))")
+
+absence: ## Measure how a follower that has missed N (1800000) writes catches up from the log (Linux)
+	@$(GO) test -tags figures -timeout 0 -count=1 -v -run '^TestAbsence$$' $(FIGURES) $(if $(N),-absence.writes $(N))
+
+cold: build ## Compare the latency of random writes to SIZE (2) GB with a cold cache with PostgreSQL (PG), for ROUNDS (2) of TIME (60s), with CACHE and PROFILES (Linux)
+	@$(GO) build -C testcluster/versus -o ../../bin/versus .
+	@bin/versus -rsqld $(BINARY) -cold $(or $(SIZE),2) -rounds $(or $(ROUNDS),2) -for $(or $(TIME),60s) $(if $(PG),-pg "$(PG)") \
+		$(if $(CACHE),-keep "$(CACHE)") $(if $(PROFILES),-profiles "$(PROFILES)")
+
 versus: build ## Compare with replicated PostgreSQL (PG: its bin directory) or with the build OTHER of rsqld, for ROUNDS (5) of TIME (2s) of all or some ROWS and VARIANTS, with PROFILES of the leader in that directory (a module of its own)
 	@cd testcluster/versus && $(GO) test . >&2 && $(GO) build -o ../../bin/versus .
 	@bin/versus -rsqld $(BINARY) $(if $(PG),-pg "$(PG)") $(if $(OTHER),-other "$(OTHER)") \

@@ -75,6 +75,7 @@ var floors = map[string]int{
 	"/testcluster/internal/oracle":   81,
 	"/testcluster/internal/formats":  5,
 	"/testcluster/internal/release":  5,
+	"/testcluster/internal/orders":   5,
 	"/testcluster/internal/pick":     5,
 	"/testcluster/internal/standins": 5,
 	"/testcluster/internal/harness":  81,

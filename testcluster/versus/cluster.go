@@ -23,39 +23,48 @@ type cluster struct {
 	nodes      [3]int // their process ids
 }
 
-func startCluster(h *host, name, program string) (*cluster, error) {
+// findProgram returns the absolute path of the build of rsqld that a flag names.
+func findProgram(flag, program string) (string, error) {
 	program, err := exec.LookPath(program)
-	if err == nil {
-		program, err = filepath.Abs(program)
-	}
 	if err != nil {
-		return nil, fmt.Errorf("-%s must name a build of rsqld: %w", name, err)
+		return "", fmt.Errorf("-%s must name a build of rsqld: %w", flag, err)
+	}
+	return filepath.Abs(program)
+}
+
+// startNode starts a node at a free address, and waits until it is ready.
+func (c *cluster) startNode(h *host, name, program string, args ...string) (address string, pid int, err error) {
+	if address, err = freeAddress(); err != nil {
+		return "", 0, err
+	}
+	p, err := h.serve(name, nil, program, append(args, "--listen", address)...)
+	if err != nil {
+		return "", 0, err
+	}
+	return address, p.command.Process.Pid, h.await(name, func() error {
+		_, err := h.run(nil, program, "health", "--ready", "--addr", address, "--cred", c.credential)
+		return err
+	})
+}
+
+func startCluster(h *host, name, program string) (*cluster, error) {
+	program, err := findProgram(name, program)
+	if err != nil {
+		return nil, err
 	}
 	data := func(node int) string { return filepath.Join(h.dir, fmt.Sprint(name, node+1)) }
 	c := &cluster{title: name, credential: filepath.Join(data(0), "admin.pem")}
 	for i := range c.nodes {
-		address, err := freeAddress()
-		if err != nil {
-			return nil, err
-		}
-		args := []string{"--data", data(i), "--listen", address}
-		if i == 0 {
-			c.leader = address
-		} else {
+		args := []string{"--data", data(i)}
+		if i > 0 {
 			args = append(args, "--join", c.leader, "--join-token", "@"+filepath.Join(data(0), "join-token"))
 		}
-		node := fmt.Sprintf("node %d of %s", i+1, name)
-		p, err := h.serve(node, nil, program, args...)
+		address, pid, err := c.startNode(h, fmt.Sprintf("node %d of %s", i+1, name), program, args...)
 		if err != nil {
 			return nil, err
 		}
-		c.nodes[i] = p.command.Process.Pid
-		err = h.await(node, func() error {
-			_, err := h.run(nil, program, "health", "--ready", "--addr", address, "--cred", c.credential)
-			return err
-		})
-		if err != nil {
-			return nil, err
+		if c.nodes[i] = pid; i == 0 {
+			c.leader = address
 		}
 	}
 	if err := h.await("the voters of "+name, c.check); err != nil {

@@ -17,6 +17,9 @@
 // variant begins with a new database. Its failures are the transactions whose first attempt has failed since then, also
 // in the warm-up. After the last round, the tables must meet the conditions of the application.
 //
+// With -cold GB, it measures the latencies of 500 random writes a second to one rsqld node and to one PostgreSQL
+// server, each started with none of its files in the page cache. -keep DIRECTORY keeps their databases for later runs.
+//
 // The command needs Linux. It connects only to servers that it has started, and removes them and their files at its end,
 // also after an error or Ctrl-C. It is a module of its own, so that users of rsqld do not download the driver of
 // PostgreSQL.

@@ -128,15 +128,23 @@ func (h *host) failure() (err error) {
 	return err
 }
 
-// close stops the processes, the newest first, and removes their files.
-func (h *host) close() (err error) {
+// close stops the processes and removes their files.
+func (h *host) close() error {
+	h.mu.Lock()
+	h.closed = true
+	h.mu.Unlock()
+	return errors.Join(h.stopAll(), os.RemoveAll(h.dir))
+}
+
+// stopAll stops the processes, the newest first.
+func (h *host) stopAll() (err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.closed = true
 	for _, p := range slices.Backward(h.processes) {
 		err = errors.Join(err, p.stop())
 	}
-	return errors.Join(err, os.RemoveAll(h.dir))
+	h.processes = nil
+	return err
 }
 
 func (p *process) hasExited() bool {

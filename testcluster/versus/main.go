@@ -26,6 +26,8 @@ type options struct {
 	profiles    string
 	variants    []string // none: those of each application
 	rows        []row
+	cold        float64 // in GB
+	keep        string
 }
 
 func main() {
@@ -41,6 +43,8 @@ func main() {
 	flag.DurationVar(&o.duration, "for", 2*time.Second, "duration of a measurement")
 	flag.BoolVar(&o.verbose, "v", false, "print each measurement with its latencies to the standard error")
 	flag.StringVar(&o.profiles, "profiles", "", "a directory for a CPU profile of the leader in each measurement")
+	flag.Float64Var(&o.cold, "cold", 0, "measure random writes to this many GB with a cold cache, on single servers")
+	flag.StringVar(&o.keep, "keep", "", "a directory that keeps the databases of -cold for later runs")
 	flag.Func("variants", "some of "+strings.Join(variantNames(), ",")+" for the applications",
 		func(list string) (err error) {
 			o.variants, err = parseVariants(list)
@@ -65,6 +69,12 @@ func main() {
 	}
 	if o.other != "" && len(o.variants) > 0 && len(chooseVariants(o.variants, "", true)) > 0 {
 		log.Fatal("-variants names one of PostgreSQL, whose place -other takes")
+	}
+	if o.cold < 0 || o.cold > 0 && (o.other != "" || len(o.variants) > 0 || flag.NArg() > 0) {
+		log.Fatal("-cold needs a positive size, and takes no -other, -variants or rows")
+	}
+	if o.keep != "" && o.cold == 0 {
+		log.Fatal("-keep needs -cold")
 	}
 	var err error
 	if o.rows, err = chooseRows(flag.Args()); err != nil {
@@ -101,6 +111,9 @@ func run(o options) (err error) {
 
 // compare prints one table for the rows with a single operation, and one for each row with an application.
 func compare(h *host, o options, out io.Writer) error {
+	if o.cold > 0 {
+		return compareCold(h, o, out)
+	}
 	single := slices.DeleteFunc(slices.Clone(o.rows), row.isApplication)
 	mixed := slices.DeleteFunc(slices.Clone(o.rows), func(r row) bool { return !r.isApplication() })
 	systems, err := startSystems(h, o, len(single) > 0)

@@ -39,18 +39,30 @@ type postgres struct {
 	primary string // its address
 }
 
-func startPostgres(h *host, bin string) (p *postgres, err error) {
-	p = &postgres{host: h, dir: filepath.Join(h.dir, "postgres")}
+// newPostgres creates the files of a primary server in a directory, unless that exists.
+func newPostgres(h *host, bin, dir string) (p *postgres, err error) {
+	p = &postgres{host: h, dir: dir}
 	if p.bin, err = findPostgres(bin); err != nil {
 		return nil, err
 	}
 	if p.user, err = postgresUser(); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(os.Mkdir(p.dir, 0o700), p.own(p.dir)); err != nil {
+	if err = os.Mkdir(p.dir, 0o700); errors.Is(err, os.ErrExist) {
+		return p, nil
+	}
+	if err := errors.Join(err, p.own(p.dir)); err != nil {
 		return nil, err
 	}
-	if err := p.startPrimary(); err != nil {
+	return p, p.run("initdb", "-D", filepath.Join(p.dir, "primary"), "-U", "postgres", "-A", "trust", "--no-sync")
+}
+
+func startPostgres(h *host, bin string) (*postgres, error) {
+	p, err := newPostgres(h, bin, filepath.Join(h.dir, "postgres"))
+	if err != nil {
+		return nil, err
+	}
+	if err := p.startPrimary("synchronous_standby_names=ANY 1 (*)"); err != nil {
 		return nil, err
 	}
 	for i := range standbys {
@@ -117,10 +129,7 @@ func (p *postgres) run(program string, args ...string) error {
 	return err
 }
 
-func (p *postgres) startPrimary() error {
-	if err := p.run("initdb", "-D", filepath.Join(p.dir, "primary"), "-U", "postgres", "-A", "trust", "--no-sync"); err != nil {
-		return err
-	}
+func (p *postgres) startPrimary(settings ...string) error {
 	identity, err := selfSigned()
 	if err != nil {
 		return err
@@ -129,7 +138,7 @@ func (p *postgres) startPrimary() error {
 	if err := errors.Join(os.WriteFile(file, identity, 0o600), p.own(file)); err != nil {
 		return err
 	}
-	p.primary, err = p.serve("primary", "synchronous_standby_names=ANY 1 (*)", "ssl=on", "ssl_cert_file="+file, "ssl_key_file="+file)
+	p.primary, err = p.serve("primary", append(settings, "ssl=on", "ssl_cert_file="+file, "ssl_key_file="+file)...)
 	return err
 }
 

@@ -36,3 +36,6 @@ func Memory(t *testing.T, p *Process, what string) (kib int) {
 	}
 	return kib
 }
+
+// PID returns the ID of the running process.
+func (p *Process) PID() int { return p.command.Process.Pid }
