@@ -2,8 +2,6 @@ package archive
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,8 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/raft"
@@ -81,10 +77,33 @@ func (r *Restorer) RestoreSet(ctx context.Context, h *History, t Target) (*engin
 			err = errors.Join(err, why)
 		}
 	}
+	if err == nil {
+		err = r.releaseLog(got)
+	}
 	if err != nil {
 		return nil, errors.Join(err, got.set.Close())
 	}
 	return got.set, nil
+}
+
+// releaseLog frees the space of the entries of a result, in the objects and in SQLite's write-ahead logs.
+func (r *Restorer) releaseLog(got result) error {
+	if _, err := got.set.Durable(); err != nil {
+		return err
+	}
+	for _, e := range got.set.Awake() {
+		if _, unusable := got.set.Engine(e.ID()); unusable != nil { // it was dropped, or has an outage
+			continue
+		}
+		if err := e.Shrink(); err != nil {
+			r.warn("a write-ahead log of SQLite keeps its space during the restore", err)
+		}
+	}
+	var err error
+	for _, span := range got.plan.log {
+		err = errors.Join(err, r.release(span.name))
+	}
+	return err
 }
 
 // result is an executed plan.
@@ -204,13 +223,18 @@ func (r *Restorer) execute(ctx context.Context, h *History, p plan) (got result,
 	}
 	done := Progress{Total: len(p.snapshots) + len(p.log)}
 	if got.set.Applied() == 0 {
-		if err = os.WriteFile(r.origin(), []byte(p.base().name), 0o600); err == nil {
+		err = errors.Join(os.RemoveAll(r.executed()), os.WriteFile(r.origin(), []byte(p.base().name), 0o600))
+		if err == nil {
 			err = r.assemble(ctx, got.set, p.snapshots, &done)
 		}
 	}
-	if err == nil {
+	end := fmt.Sprint(p.last)
+	if err == nil && (got.set.Applied() != p.last || readNote(r.executed()) != end) {
 		done.Objects = len(p.snapshots)
 		got.suspects, err = r.replay(ctx, got.set, h, p, &done)
+	}
+	if err == nil && len(got.suspects) == 0 {
+		err = os.WriteFile(r.executed(), []byte(end), 0o600)
 	}
 	if len(got.suspects) > 0 { // a restore that continues might not see the difference
 		err = errors.Join(err, os.Remove(r.origin()))
@@ -221,12 +245,20 @@ func (r *Restorer) execute(ctx context.Context, h *History, p plan) (got result,
 	return got, nil
 }
 
-func (r *Restorer) objects() string   { return filepath.Join(r.Dir, "objects") }
 func (r *Restorer) temporary() string { return filepath.Join(r.Dir, "temporary"+r.suffix) }
 func (r *Restorer) database() string  { return filepath.Join(r.Dir, "db"+r.suffix) }
 
 // origin returns the file with the name of the snapshot from which the databases come.
 func (r *Restorer) origin() string { return filepath.Join(r.Dir, "origin"+r.suffix) }
+
+// executed returns the file with the index up to which a restore has executed all entries and compared their results.
+func (r *Restorer) executed() string { return filepath.Join(r.Dir, "executed"+r.suffix) }
+
+// readNote returns the content of a file that only saves work. The work is done again if the file is unreadable.
+func readNote(path string) string {
+	content, _ := os.ReadFile(path)
+	return string(content)
+}
 
 // open opens the databases of an interrupted restore if the target is reachable from each of them, or else an empty Set.
 func (r *Restorer) open(h *History, p plan) (*engine.Set, error) {
@@ -257,47 +289,6 @@ func (r *Restorer) open(h *History, p plan) (*engine.Set, error) {
 			return nil, err
 		}
 	}
-}
-
-// fetch reads an object and keeps it in a file, so that a restore which continues does not transfer it again.
-func (r *Restorer) fetch(ctx context.Context, name, path string) ([]byte, error) {
-	if ctx.Err() != nil {
-		return nil, context.Cause(ctx)
-	}
-	content, err := os.ReadFile(path)
-	if !errors.Is(err, fs.ErrNotExist) {
-		return content, err
-	}
-	if content, err = r.Store.Get(ctx, name); err != nil {
-		return nil, readError(name, err)
-	}
-	if err := os.WriteFile(path+partial, content, 0o600); err != nil {
-		return nil, err
-	}
-	return content, os.Rename(path+partial, path)
-}
-
-// path returns the file in which the content of an object is kept.
-func (r *Restorer) path(name string) string {
-	sum := sha256.Sum256([]byte(name))
-	return filepath.Join(r.objects(), hex.EncodeToString(sum[:16]))
-}
-
-// use calls f with the content of an object. If it is damaged, the next restore transfers it again.
-func (r *Restorer) use(ctx context.Context, name string, f func(content []byte) error) error {
-	path := r.path(name)
-	content, err := r.fetch(ctx, name, path)
-	if err != nil {
-		return err
-	}
-	if err = f(content); errors.Is(err, ErrDamaged) {
-		return errors.Join(readError(name, err), os.Remove(path))
-	}
-	return err
-}
-
-func (r *Restorer) get(ctx context.Context, name string, m proto.Message) error {
-	return r.use(ctx, name, func(content []byte) error { return decode(content, m) })
 }
 
 func (r *Restorer) advance(done *Progress, index raft.Index) {

@@ -149,22 +149,10 @@ func (b *Backup) finish(
 		return err
 	}
 	stop := context.AfterFunc(ctx, conn.Interrupt)
-	b.Stage = BackupCleaning
-	watch(b.BackupState)
-	err = files.DropInternal(conn)
-	if err == nil && check != files.NoCheck {
-		b.Stage = BackupChecking
+	b.Warnings, err = clean(conn, check, repair, func(stage BackupStage) {
+		b.Stage = stage
 		watch(b.BackupState)
-		b.Warnings, err = check.Run(conn)
-	}
-	if repair != nil && errors.Is(err, files.ErrIndexes) {
-		var repairs []string
-		repairs, err = repair(conn)
-		if err == nil {
-			b.Warnings, err = check.Run(conn)
-			b.Warnings = append(repairs, b.Warnings...)
-		}
-	}
+	})
 	stop()
 	if err := errors.Join(err, conn.Close()); err != nil {
 		return err
@@ -176,6 +164,27 @@ func (b *Backup) finish(
 	b.Stage, b.Bytes = BackupReady, file.Size()
 	watch(b.BackupState)
 	return nil
+}
+
+// clean removes the engine's tables and the free pages from a copy, and checks it. repair may be nil.
+func clean(
+	conn *sqlite.Conn, check files.IntegrityCheck, repair indexRepair, begin func(BackupStage),
+) (warnings []string, err error) {
+	begin(BackupCleaning)
+	if err := files.DropInternal(conn); err != nil || check == files.NoCheck {
+		return nil, err
+	}
+	begin(BackupChecking)
+	warnings, err = check.Run(conn)
+	if repair == nil || !errors.Is(err, files.ErrIndexes) {
+		return warnings, err
+	}
+	repairs, err := repair(conn)
+	if err != nil {
+		return nil, err
+	}
+	warnings, err = check.Run(conn)
+	return append(repairs, warnings...), err
 }
 
 // Check reads a database completely, and returns an error if it is damaged, lacks entries or is another one.

@@ -60,16 +60,20 @@ func (s *Sender) identity() []string {
 // upload sends the part of the file that the cluster does not have. The answer to each piece contains the offset of the
 // next one.
 func (s *Sender) upload(ctx context.Context) (err error) {
-	file, err := os.Open(s.File.Path)
-	if err != nil {
-		return err
+	content := s.File.Content
+	if content == nil {
+		file, failed := os.Open(s.File.Path)
+		if failed != nil {
+			return failed
+		}
+		defer func() { err = errors.Join(err, file.Close()) }()
+		content = file
 	}
-	defer func() { err = errors.Join(err, file.Close()) }()
 	have, err := s.piece(ctx)
 	buffer := make([]byte, MaxPiece)
 	for err == nil && have < s.File.Size {
 		piece := buffer[:min(int64(len(buffer)), s.File.Size-have)]
-		if _, err := file.ReadAt(piece, have); err != nil && err != io.EOF {
+		if _, err := content.ReadAt(piece, have); err != nil && err != io.EOF {
 			return err
 		}
 		before := have

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -51,8 +50,8 @@ func archiveCommand() command {
 			flags.StringVar(&o.epoch, "epoch", "", "use the history of this `EPOCH`, as archive list shows it (default: the one that contains the moment)")
 			flags.Uint64Var(&o.from, "accept-gaps-before", 0, "verify accepts known gaps before the entry with this `INDEX`")
 			flags.StringVarP(&o.output, "output", "o", "", "write a plain SQLite file to `FILE`")
-			flags.StringVar(&o.data, "data", "", "create the data directory `DIR` of a new cluster. Without --data and -o, the running cluster at --addr is restored")
-			flags.StringVar(&o.work, "work", "", "`DIR` for temporary files; an interrupted restore with the same one continues (default: in the system's temporary directory)")
+			flags.StringVar(&o.data, "data", "", "create a new cluster in the data directory `DIR`, which is missing or empty. Without --data and -o, the running cluster at --addr is restored")
+			flags.StringVar(&o.work, "work", "", "`DIR` for temporary files; an interrupted restore with the same one continues (default: in --data, or in the system's temporary directory)")
 			flags.BoolVar(&o.yes, "yes", false, "do not ask before a running cluster is restored")
 			flags.BoolVar(&o.keepTokens, "keep-tokens", false, "with --data: restore the users, and "+keepTokensUsage)
 			flags.Var(single{(*nonEmpty)(&o.into)}, "into",
@@ -177,6 +176,10 @@ type archiveJob struct {
 	moment    archive.Target
 	restorer  *archive.Restorer
 	progress  *stageProgress
+	// data is the directory of --data, or nil.
+	data *newDataDir
+	// freeSpace returns the free bytes in a directory.
+	freeSpace func(dir string) (int64, error)
 	// suspects contains the errors of the restored databases that must not be used.
 	suspects map[engine.DatabaseID]error
 }
@@ -191,17 +194,25 @@ func (j *archiveJob) noteSuspect(d engine.Database, why error) {
 }
 
 // useArchive executes verify or restore in a directory for temporary files.
-func (e *Environment) useArchive(ctx context.Context, action string, j *archiveJob, store archive.Store) error {
-	dir, err := j.options.directory(j.history)
-	if err != nil {
-		return err
-	}
+func (e *Environment) useArchive(ctx context.Context, action string, j *archiveJob, store archive.Store) (err error) {
 	var config db.Config
 	if e.Configure != nil {
 		e.Configure(&config)
 	}
-	j.restorer = &archive.Restorer{Store: store, Program: db.ArchiveProgram(config.Versions), Dir: dir, Progress: j.progress.objects,
+	j.freeSpace = freeSpaceOf(config)
+	j.restorer = &archive.Restorer{Store: store, Program: db.ArchiveProgram(config.Versions), Progress: j.progress.objects,
 		Logger: newLogger(e.Stderr, "warn", "text")}
+	if action == "restore" && j.options.data != "" {
+		if j.data, err = openNewDataDir(j.options.data, j.workName()); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, j.data.close()) }()
+	}
+	dir, err := j.directory(ctx)
+	if err != nil {
+		return err
+	}
+	j.restorer.Dir = dir
 	if action == "verify" {
 		err = e.verifyArchive(ctx, j)
 	} else if err = e.selectBoundDatabase(ctx, j); err == nil {
@@ -211,15 +222,6 @@ func (e *Environment) useArchive(ctx context.Context, action string, j *archiveJ
 		return fmt.Errorf("%w; the same command continues with the files in %s", err, dir)
 	}
 	return errors.Join(err, os.RemoveAll(dir))
-}
-
-// directory returns the directory for the files of a restore, which is removed after it. Each history has one of its own in
-// --work, so that no restore continues that of another cluster.
-func (o *restoreOptions) directory(h *archive.History) (string, error) {
-	if o.work != "" {
-		return filepath.Join(o.work, "rsqld-restore-"+h.Cluster+"-"+h.Epoch), nil
-	}
-	return os.MkdirTemp("", "rsqld-restore-")
 }
 
 // target returns the moment that --time or --index selects.

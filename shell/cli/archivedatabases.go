@@ -177,8 +177,8 @@ func isDamage(err error) bool {
 	return errors.Is(err, engine.ErrBackupDamaged) || engine.Damaged(err) || errors.Is(err, archive.ErrSuspect)
 }
 
-// backUp returns a checked copy of a database. The caller must close it.
-func backUp(ctx context.Context, set *engine.Set, d engine.Database, progress *stageProgress) (backup *engine.Backup, err error) {
+// backUp returns the checked content of a database. The caller must close it.
+func backUp(ctx context.Context, set *engine.Set, d engine.Database, progress *stageProgress) (backup *engine.Export, err error) {
 	database, err := set.Engine(d.ID)
 	if outage := set.Outage(d.ID); outage != nil && outage.Entry() != 0 {
 		return nil, fmt.Errorf("database %s cannot execute entry %d; restore it with --index %d: %w",
@@ -187,7 +187,7 @@ func backUp(ctx context.Context, set *engine.Set, d engine.Database, progress *s
 		return nil, fmt.Errorf("database %s was damaged or missing in each snapshot that leads to this moment: %w", d.Name, engine.ErrBackupDamaged)
 	}
 	if err == nil {
-		backup, err = database.RepairedBackup(ctx, func(s engine.BackupState) { progress.backup(d.Name, s) })
+		backup, err = database.Export(ctx, func(s engine.BackupState) { progress.backup(d.Name, s) })
 	}
 	if err != nil {
 		return nil, fmt.Errorf("database %s: %w", d.Name, err)

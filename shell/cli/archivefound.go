@@ -1,21 +1,22 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/restore"
-	"github.com/rsqld/rsqld/raft/wal"
 	"github.com/rsqld/rsqld/shell/internal/clusterbackup"
 )
 
@@ -24,8 +25,8 @@ type founding struct {
 	job    *archiveJob
 	set    *engine.Set
 	former formerCluster
-	// file is a path for the copy of one database.
-	file string
+	// current is the database that is being uploaded, or nil.
+	current *engine.Export
 	// damage contains the errors of the databases that were omitted, and removed from former.
 	damage []error
 }
@@ -39,15 +40,38 @@ func (f *founding) omissions() error {
 		errors.Join(f.damage...))
 }
 
-// foundFrom founds a new cluster in a data directory. The directory appears when it is complete.
+// foundFrom founds a new cluster in the data directory. It closes f.set.
 func (e *Environment) foundFrom(ctx context.Context, f *founding) error {
-	dir := f.job.options.data
-	outer := filepath.Clean(dir) + ".part"
-	if err := os.RemoveAll(outer); err != nil { // of an interrupted restore
+	j := f.job
+	var bytes int64
+	for _, d := range f.former.Databases {
+		bytes += f.set.SizeOf(d.ID)
+	}
+	if err := j.checkSpaceForNode(bytes); err != nil {
 		return err
 	}
-	part := filepath.Join(outer, filepath.Base(dir)) // the last element is the name of the node
-	n, err := e.open(ctx, db.Config{Data: part, Listen: "127.0.0.1:0"})
+	err := keepingOwners([]string{j.data.staging()}, func() error { return e.buildNode(ctx, f) })
+	if err := errors.Join(err, f.release(), f.set.Close()); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(j.restorer.Dir); err != nil { // nothing would remove it from the directory of a node
+		return err
+	}
+	return j.data.publish()
+}
+
+// buildNode runs a node in the staging directory until it has the content.
+func (e *Environment) buildNode(ctx context.Context, f *founding) error {
+	dir, err := filepath.Abs(f.job.options.data)
+	if err != nil {
+		return err
+	}
+	part := f.job.data.node()
+	// No peer needs the log, through which all content passes, and no one deletes rows.
+	n, err := e.open(ctx, db.Config{
+		Data: part, DefaultName: filepath.Base(dir), Listen: "127.0.0.1:0",
+		LogMaxBytes: foundingLogBytes, LogKeepBytes: 1, DiskReserve: 1,
+	})
 	if err != nil {
 		return err
 	}
@@ -57,10 +81,7 @@ func (e *Environment) foundFrom(ctx context.Context, f *founding) error {
 	if err == nil {
 		err = errors.Join(f.fill(ctx, c, progress), c.Close())
 	}
-	if err = errors.Join(err, n.Close(ctx)); err == nil {
-		err = errors.Join(os.Rename(part, dir), os.Remove(outer), wal.OS().SyncDir(filepath.Dir(outer)))
-	}
-	return err
+	return errors.Join(err, n.Close(ctx))
 }
 
 // fill gives the new cluster the databases that are not damaged. It fails if there is none.
@@ -86,25 +107,35 @@ func (f *founding) fill(ctx context.Context, c wholeCluster, progress *stageProg
 	return f.keepTokens(ctx, &userRestore{databases: r, progress: progress})
 }
 
-// prepare returns the content of a database. It replaces the files of the previous one.
+// prepare returns the content of a database. It releases the previous one.
 func (f *founding) prepare(ctx context.Context, d restore.Database, progress *stageProgress) (engine.Restorable, error) {
 	if err := f.job.suspects[d.ID]; err != nil {
 		return engine.Restorable{}, err
 	}
-	prepared := f.file + ".prepared"
-	if err := os.RemoveAll(prepared); err != nil {
+	if err := f.release(); err != nil {
 		return engine.Restorable{}, err
 	}
-	if err := saveBackup(ctx, f.set, engine.Database{ID: d.ID, Name: d.Name}, f.file, progress); err != nil {
+	content, err := backUp(ctx, f.set, engine.Database{ID: d.ID, Name: d.Name}, progress)
+	if err != nil {
 		return engine.Restorable{}, err
 	}
-	options := engine.RestoreOptions{Database: d.Name}
-	options.MaxValue, _ = strconv.ParseInt(f.former.Settings[engine.SettingMaxValue], 10, 64) // 0 for the default
-	file, err := options.Prepare(ctx, f.file, prepared)
-	for _, warning := range file.Warnings {
-		progress.printf("warning: database %s: %s\n", d.Name, warning)
+	f.current = content
+	file, hash := engine.Restorable{Content: content, Size: content.Bytes}, sha256.New()
+	for at := int64(0); at < file.Size && err == nil; at += restore.MaxPiece {
+		_, err = io.Copy(hash, io.NewSectionReader(content, at, restore.MaxPiece))
+		err = cmp.Or(err, context.Cause(ctx))
 	}
+	hash.Sum(file.SHA256[:0])
 	return file, err
+}
+
+// release closes what prepare has returned.
+func (f *founding) release() error {
+	if f.current == nil {
+		return nil
+	}
+	defer func() { f.current = nil }()
+	return f.current.Close()
 }
 
 // restoreKey returns the key of the newest authority that has a usable one, or nil.

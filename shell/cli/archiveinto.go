@@ -36,10 +36,11 @@ func nameInUse(name string) error {
 }
 
 // restoreInto creates the database of --into with the content, the limit and the settings of the only one of f.
-func (e *Environment) restoreInto(ctx context.Context, f *founding) error {
+func (e *Environment) restoreInto(ctx context.Context, f *founding) (err error) {
 	j, from := f.job, f.former.Databases[0]
 	j.progress = startProgress(e.Stderr, "reading "+from.Name)
 	defer j.progress.stop()
+	defer func() { err = errors.Join(err, f.release()) }()
 	file, err := f.prepare(ctx, from, j.progress)
 	if err != nil {
 		return err

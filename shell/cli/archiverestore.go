@@ -39,6 +39,11 @@ func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) (err er
 	if named != "" || o.data == "" {
 		j.restorer.Database = j.cluster.database
 	}
+	if j.data != nil {
+		if err := j.checkSpaceAhead(ctx); err != nil {
+			return err
+		}
+	}
 	j.suspects, j.restorer.Suspect = make(map[engine.DatabaseID]error), j.noteSuspect
 	j.progress.set("reading the snapshot")
 	set, err := j.restorer.RestoreSet(ctx, j.history, j.moment)
@@ -72,13 +77,13 @@ func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) (err er
 			old.printReturn(e.Stdout, old.Databases[0], file)
 		}
 	case o.data != "":
-		f := founding{job: j, set: set, former: old, file: file}
+		f := founding{job: j, set: set, former: old}
 		if err = e.foundFrom(ctx, &f); err == nil {
 			f.former.printSteps(e.Stdout, o.data, o.keepTokens)
 			err = f.omissions()
 		}
 	case o.into != "":
-		err = e.restoreInto(ctx, &founding{job: j, set: set, former: old, file: file})
+		err = e.restoreInto(ctx, &founding{job: j, set: set, former: old})
 	default:
 		if !o.yes {
 			fmt.Fprintln(e.Stderr, "note: this discards all later writes; --into NAME creates another database instead")
@@ -97,10 +102,8 @@ func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) (err er
 // a restore into a running cluster.
 func (e *Environment) checkDestination(ctx context.Context, j *archiveJob) (err error) {
 	o := j.options
-	for _, path := range []string{o.output, o.data} {
-		if _, err := os.Lstat(path); path != "" && !errors.Is(err, fs.ErrNotExist) {
-			return usageError("%s exists already: choose another path", path)
-		}
+	if _, err := os.Lstat(o.output); o.output != "" && !errors.Is(err, fs.ErrNotExist) {
+		return usageError("%s exists already: choose another path", o.output)
 	}
 	if o.output != "" || o.data != "" {
 		return nil

@@ -28,5 +28,7 @@ var reasons = []reason{
 		"a client consents to sql.transactions=always-concurrent, and learns that it applies"},
 	{"transport/wire/sqlpb", "Begin.Brief Begin.GetBrief", "the check of a lazy write must not wait for snapshots"},
 	{"raft/replica", "Config.LogSizes", "the sizes of the log follow the data, the disk and the members"},
+	{"db/engine", "Export Engine.Export Restorable.Content", "the program restores an archive without further copies"},
+	{"db/archive", "Restorer.Size", "the program checks the disk before a restore"},
 	{"db/archive/s3", "Options.Logger", "it warns of ignored settings"},
 }

@@ -21,9 +21,11 @@ import (
 
 // Restorable describes a file that can replace the database of a cluster.
 type Restorable struct {
-	Path   string
-	SHA256 [sha256.Size]byte
-	Size   int64
+	Path string
+	// Content replaces the file at Path if it is not nil.
+	Content io.ReaderAt
+	SHA256  [sha256.Size]byte
+	Size    int64
 	// Tables is the number of tables that users can see.
 	Tables int
 	// Warnings contains problems of the content that do not prevent a restore.
