@@ -1,6 +1,7 @@
 package db
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -88,6 +89,14 @@ func ArchiveProgram(versions []engine.Version) archive.Program {
 	return archive.Program{Version: Version, Executions: versions}
 }
 
+// archiveKeep returns for how long this node would keep the moments of its archive, or 0 if it has none.
+func (n *Node) archiveKeep() time.Duration {
+	if n.config.Archive == nil {
+		return 0
+	}
+	return cmp.Or(n.config.ArchiveKeep, archive.DefaultKeep)
+}
+
 // startArchive starts the upload to Config.Archive, if there is one.
 func (n *Node) startArchive() {
 	if n.config.Archive == nil {
@@ -96,7 +105,7 @@ func (n *Node) startArchive() {
 	u := archive.NewUploader(archive.Config{Store: n.config.Archive, Source: archived{n}, Cluster: n.self.Cluster,
 		Epoch: n.self.Epoch.String(), Program: ArchiveProgram(n.config.Versions), Keep: n.config.ArchiveKeep,
 		Now: archived{n}.now, Databases: n.databases.Databases, RestoreKey: archived{n}.restoreKey,
-		Member: archiveMember{n}, Logger: n.log})
+		Member: archiveMember{n}, Witness: n.witness, Logger: n.log})
 	n.archive.Store(u)
 	n.life.Go(func() { u.Run(n.life.Context()) })
 }

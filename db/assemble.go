@@ -152,7 +152,7 @@ func (n *Node) assembleChanges() {
 		Arrivals: n.arrivals, Cluster: n.cluster, ClusterID: n.clusterID, Databases: n.databases, Endpoint: n.endpoint,
 		Judge: n.judge, Keeper: n.keeper, Life: n.life, Log: n.log, Quarantine: n.quarantine, Replica: n.replica,
 		Self: n.self, UpdateFitness: n.updateFitness, Versions: n.versions, Volume: n.volume,
-		DiskReserve: n.config.DiskReserve,
+		DiskReserve: n.config.DiskReserve, Incidents: n.incidents,
 	})
 	n.repairer = heal.NewRepairer(heal.RepairerConfig{
 		Cluster: n.cluster, Databases: n.databases, Endpoint: n.endpoint, Judge: n.judge, Log: n.log,
@@ -173,7 +173,7 @@ func (n *Node) assembleChanges() {
 	n.members = member.New(member.Config{
 		Address: n.address, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Endpoint: n.endpoint,
 		Engine: n.engine, Log: n.log, Replica: n.replica, Secret: n.secret, Self: n.self, Stores: n.stores,
-		Trust: n.trust, Upgrader: n.upgrader, Databases: n.databases,
+		Trust: n.trust, Upgrader: n.upgrader, Databases: n.databases, Incidents: n.incidents,
 	})
 	n.verifier = verify.New(verify.Config{
 		Cluster: n.cluster, Databases: n.databases, Endpoint: n.endpoint, Log: n.log, Replica: n.replica, Self: n.self,
@@ -190,12 +190,13 @@ func (n *Node) assembleService() {
 		Progress: n.progress, Replica: n.replica, Self: n.self, Stores: n.stores, Tracer: n.tracer, Version: Version,
 		MaxStatements: n.config.MaxStatements, SlowStatement: n.config.SlowStatement,
 	})
+	n.courier, n.witness = n.newCourier(), newArchiveWitness(n)
 	n.report = report.New(report.Config{
 		Address: n.address, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Databases: n.databases,
 		Disk: n.disk, Endpoint: n.endpoint, Journal: n.journal, Keyring: n.keyring, Life: n.life, Measured: n.measured,
 		Progress: n.progress, Replica: n.replica, Self: n.self, Sessions: n.sessions, Space: n.space, Tracer: n.tracer,
 		Stores: n.stores, Uploader: n.archive.Load, Verifier: n.verifier, Version: Version, Volume: n.volume, WAL: n.wal,
-		Judge: n.judge, Keeper: n.keeper, Members: n.members,
+		Judge: n.judge, Keeper: n.keeper, Members: n.members, Incidents: n.incidents, AcceptsGaps: n.witness.acceptsGaps,
 	})
 	n.admin = admin.New(admin.Config{
 		Access: n.access, Address: n.address, Clock: n.clock, Cluster: n.cluster, Databases: n.databases, Disk: n.disk,
@@ -204,6 +205,7 @@ func (n *Node) assembleService() {
 		Report: n.report, Self: n.self, Sessions: n.sessions, Stores: n.stores, Trust: n.trust, Upgrader: n.upgrader,
 		Verifier: n.verifier, Version: Version, ChangesClients: n.config.ChangesClients,
 		MaxClockAhead: n.config.MaxClockAhead, Uploader: n.archive.Load, LongWrites: n.longWrites,
+		Incidents: n.courier, ArchiveKeep: n.archiveKeep(),
 	})
 }
 
@@ -216,7 +218,7 @@ func (n *Node) start() {
 		n.followMembers, n.members.Run, n.peers.Seek, n.followLeader, n.clock.Monitor,
 		n.progress.CatchUp, n.progress.Monitor, n.stores.MaintainSpace, n.trust.Run, n.sessions.MonitorUsers,
 		n.healer.Run, n.repairer.Run, n.stores.RemoveAbandoned, n.healer.MonitorChains, n.upgrader.Run, n.verifier.Monitor,
-		n.sizeLog,
+		n.sizeLog, n.courier.Run,
 	} {
 		n.life.Go(func() { loop(n.life.Context()) })
 	}

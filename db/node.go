@@ -17,6 +17,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/descriptors"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/heal"
+	"github.com/rsqld/rsqld/db/internal/incident"
 	"github.com/rsqld/rsqld/db/internal/longwrite"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/member"
@@ -59,6 +60,7 @@ type Node struct {
 	keyring    *trust.Keyring
 	keeper     *heal.Keeper
 	history    *heal.History
+	incidents  *incident.List
 	quarantine *heal.Quarantine
 	arrivals   *snapshot.Arrivals // stores incoming snapshots
 	memory     *memory.Budget
@@ -85,6 +87,8 @@ type Node struct {
 	members    *member.Manager
 	verifier   *verify.Verifier
 	sessions   *session.Server
+	courier    *incident.Courier
+	witness    *archiveWitness
 	report     *report.Reporter
 	admin      *admin.Admin
 

@@ -10,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/changes"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/heal"
+	"github.com/rsqld/rsqld/db/internal/incident"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
@@ -123,6 +124,7 @@ func (n *Node) openDatabases(ctx context.Context) (err error) {
 	if err := n.checkEpoch(); err != nil {
 		return err
 	}
+	n.incidents = incident.Open(n.dir, n.log, n.config.Clock)
 	n.history = heal.OpenHistory(n.dir, n.log, n.config.Clock)
 	n.keeper = heal.NewKeeper(heal.KeeperConfig{
 		Databases: n.databases, Dir: n.dir, History: n.history, Log: n.log, Self: n.self.Node, Volume: n.volume,

@@ -126,6 +126,7 @@ var floors = map[string]int{
 	"/db/internal/access":    64,
 	"/db/internal/join":      64,
 	"/db/internal/cluster":   63,
+	"/db/internal/incident":  63,
 	"/db/internal/migrate":   62,
 	"/db/internal/task":      62,
 	"/db/internal/measure":   62,

@@ -182,3 +182,11 @@ func readOwner(ctx context.Context, store Store) ([]byte, error) {
 	}
 	return nil, err
 }
+
+// String returns the address of the store, or "" if that does not tell it.
+func (e *encrypted) String() string {
+	if named, is := e.store.(fmt.Stringer); is {
+		return named.String()
+	}
+	return ""
+}

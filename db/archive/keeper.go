@@ -178,6 +178,7 @@ func (k *keeper) report(h *History) {
 	k.surveyed = h.Epoch
 	if emptied {
 		k.config.Logger.Error("the archive has lost all snapshots, and begins again: check whether it was emptied or unmounted")
+		k.config.Witness.Emptied()
 	}
 	if newest != k.snapshot {
 		k.snapshot, k.executed = newest, k.config.Source.Executed()
@@ -189,6 +190,7 @@ func (k *keeper) report(h *History) {
 	if missing > k.current().Missing {
 		k.config.Logger.Error("the archive has gaps", "gaps", fmt.Sprint(gaps))
 	}
+	k.config.Witness.Lacks(h.Epoch, gaps, h.end())
 	isRestorable := k.isRestorable(h)
 	k.update(func(s *Status) {
 		if s.Verified, s.Missing, s.restorable = h.Verified, missing, isRestorable && !s.recheck; emptied {
@@ -275,7 +277,7 @@ func (k *keeper) tidy(ctx context.Context, h *History, earlier []*History) error
 	}
 	_, now := k.applied()
 	r := retention{store: k.store, checker: newChecker(k.store, &k.config.Program), now: now,
-		horizon: horizon(append(earlier, h), now, k.config.Keep)}
+		horizon: horizon(append(earlier, h), now, k.keep(ctx))}
 	err := r.apply(ctx, h, earlier)
 	if err != nil {
 		err = fmt.Errorf("deleting old objects of the archive: %w", err)
@@ -292,6 +294,23 @@ func (k *keeper) tidy(ctx context.Context, h *History, earlier []*History) error
 		return failed
 	}
 	return err
+}
+
+// forEver is a retention under which nothing expires.
+const forEver = 100 * 365 * day
+
+// keep returns the longest retention of all members, so that an election never shortens it.
+func (k *keeper) keep(ctx context.Context) time.Duration {
+	others, err := k.config.Witness.LongestKeep(ctx)
+	if err != nil {
+		k.config.Logger.Info("nothing in the archive expires for now", "err", err)
+		return forEver
+	}
+	if others > k.config.Keep {
+		k.config.Logger.Warn("another member has a longer --archive-keep, which applies: give all the same value",
+			"own", k.config.Keep, "longest", others)
+	}
+	return max(others, k.config.Keep)
 }
 
 // dropDamagedMarkers deletes the markers that are damaged, so that their names can be written again.

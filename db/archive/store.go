@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/url"
 	"os"
 	"path"
 	"path/filepath"
@@ -39,6 +40,11 @@ type Object struct {
 func Directory(path string) Store { return directory{filepath.Clean(path)} }
 
 type directory struct{ root string }
+
+// String returns the address of the store.
+func (d directory) String() string {
+	return (&url.URL{Scheme: "file", Path: filepath.ToSlash(d.root)}).String()
+}
 
 // partial begins the names of incomplete files.
 const partial = ".partial-"

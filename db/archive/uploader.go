@@ -53,7 +53,9 @@ type Config struct {
 	RestoreKey func() (authority, key []byte)
 	// Member, if not nil, lets the Uploader notice clones and other archives, and repair the archive after healings.
 	Member Member
-	Logger *slog.Logger
+	// Witness, if not nil, is told what the archive loses.
+	Witness Witness
+	Logger  *slog.Logger
 }
 
 const (
@@ -116,6 +118,9 @@ func NewUploader(c Config) *Uploader {
 	c.Interval = cmp.Or(c.Interval, defaultInterval)
 	c.SnapshotInterval = cmp.Or(c.SnapshotInterval, defaultSnapshotInterval)
 	c.Keep = cmp.Or(c.Keep, DefaultKeep)
+	if c.Witness == nil {
+		c.Witness = noWitness{}
+	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -270,7 +275,8 @@ func (s *shared) applied() (engine.Chain, time.Time) {
 // cluster, and has it checked.
 func (s *shared) claim(ctx context.Context) error {
 	owner, err := readOwner(ctx, s.store)
-	if errors.Is(err, fs.ErrNotExist) {
+	wasEmpty := errors.Is(err, fs.ErrNotExist)
+	if wasEmpty {
 		if !s.config.Source.Leading() {
 			return nil
 		}
@@ -281,6 +287,9 @@ func (s *shared) claim(ctx context.Context) error {
 	}
 	if err == nil && string(owner) != s.config.Cluster {
 		err = fmt.Errorf("the archive belongs to cluster %.64s: start the nodes of cluster %s with another address for --archive", owner, s.config.Cluster)
+	}
+	if err == nil {
+		s.config.Witness.Claimed(wasEmpty)
 	}
 	return err
 }

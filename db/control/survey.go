@@ -42,6 +42,8 @@ type Warning struct {
 	Node   string `json:"node,omitempty"`
 	Text   string `json:"text"`
 	Remedy string `json:"remedy"`
+	// Incident is the ID of the Incident of which it warns, or empty if it describes the present.
+	Incident string `json:"incident,omitempty"`
 }
 
 // SurveyedNode is a member in a Survey.
@@ -115,7 +117,9 @@ type ArchiveState struct {
 	Waiting float64 `json:"waiting_seconds,omitempty"`
 	// Missing is the number of entries that have not expired and cannot be restored.
 	Missing uint64 `json:"missing_entries"`
-	// RecentGap reports that the node has noticed a gap or an emptied archive in the last day.
+	// Accepted reports that an administrator has acknowledged the incidents of all missing entries.
+	Accepted bool `json:"accepted,omitempty"`
+	// RecentGap reports a gap or an emptied archive that is not acknowledged. Before release 0.5.0, it lasts for a day.
 	RecentGap bool `json:"recent_gap,omitempty"`
 	// Error is that of the last attempt.
 	Error string `json:"error,omitempty"`

@@ -5,6 +5,7 @@
 //	node.json.new  exists while a node is created; without node.json, the other files are incomplete
 //	joining.key    private key of a node that joins; kept if the join is interrupted
 //	addresses.json IP addresses at which members with host names were reached
+//	archive-address where the node has last found the archive
 //	quarantine     reason why the database must not be used; exists while the node is quarantined
 //	LOCK           locked while a process uses the directory
 //

@@ -11,7 +11,7 @@ func commandGroups() []commandGroup {
 		{"Run a node", []command{startCommand(), initCommand(), demoCommand()}},
 		{"Use the data", []command{loginCommand(), logoutCommand(), sqlCommand(), databaseCommand(), userCommand()}},
 		{"Watch the cluster", []command{
-			statusCommand(), healthCommand(),
+			statusCommand(), healthCommand(), incidentsCommand(),
 			clusterCommand("nodes", "", 0, "list the members of the cluster"),
 			clusterCommand("sessions", "", 0, "list the sessions of the cluster, what they execute, what they wait for, and who blocks them"),
 			topCommand(),

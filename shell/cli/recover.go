@@ -10,8 +10,10 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/offline"
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/shell/repl"
 )
 
 // maxCopies is the maximum number of data directories, which equals that of the members of a cluster.
@@ -60,6 +62,9 @@ func (e *Environment) recover(dirs []string, skip raft.Index, yes, look bool) er
 	}
 	fmt.Fprintf(e.Stdout, "\nmost advanced: %s, whose log ends with entry %d of term %d\n", c.Dir, c.Last.Index, c.Last.Term)
 	fmt.Fprint(e.Stdout, comparison(&c, copies), recoveryAdvice(&c, copies))
+	if err := printArchiveAdvice(e.Stdout, &c); err != nil {
+		return err
+	}
 	if skip != 0 {
 		for i := range copies {
 			if err := copies[i].Skips(skip); err != nil {
@@ -163,6 +168,25 @@ func recoveryAdvice(c *offline.Choice, copies []offline.Copy) string {
 	}
 	fmt.Fprint(&b, rowsAdvice(c), keyAdvice(c))
 	return b.String()
+}
+
+// printArchiveAdvice names the archive, which may have writes that the survivor has missed.
+func printArchiveAdvice(w io.Writer, c *offline.Choice) error {
+	if aloneAlready(c) {
+		return nil
+	}
+	address, err := (&datadir.Dir{Path: c.Dir}).Archive()
+	if err != nil {
+		return err
+	}
+	subject := "its archive " + repl.Visible(address)
+	if address == "" {
+		subject, address = "if the cluster has an archive, that", "ADDRESS"
+	}
+	_, err = fmt.Fprintf(w, "%s may have later writes, which a recovery abandons:\n"+
+		"if `rsqld archive list %s` shows entries after %d, use `rsqld archive restore %[2]s --data DIR` instead\n",
+		subject, repl.Visible(address), c.Last.Index)
+	return err
 }
 
 // keyAdvice tells what to do if the survivor lacks the key of the authority.

@@ -164,3 +164,6 @@ func (b *bucket) explain(c *call, err error, permission string) error {
 	}
 	return err
 }
+
+// String returns the address of the store.
+func (b *bucket) String() string { return strings.TrimSuffix("s3://"+b.name+"/"+b.prefix, "/") }

@@ -18,6 +18,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/heal"
+	"github.com/rsqld/rsqld/db/internal/incident"
 	"github.com/rsqld/rsqld/db/internal/longwrite"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/member"
@@ -45,6 +46,7 @@ type Config struct {
 	Endpoint   *transport.Endpoint
 	Databases  *engine.Set
 	Healer     *heal.Healer
+	Incidents  *incident.Courier
 	Judge      *heal.Judge
 	Keyring    *trust.Keyring
 	Log        *slog.Logger
@@ -66,6 +68,7 @@ type Config struct {
 	Version    string
 
 	// The options are those of db.Config.
+	ArchiveKeep    time.Duration // 0 without an archive
 	ChangesClients int
 	MaxClockAhead  time.Duration
 }
@@ -81,6 +84,7 @@ type Admin struct {
 	databases  *engine.Set
 	engine     *engine.Engine // of the database default
 	healer     *heal.Healer
+	incidents  *incident.Courier
 	judge      *heal.Judge
 	keyring    *trust.Keyring
 	log        *slog.Logger
@@ -101,7 +105,7 @@ type Admin struct {
 	verifier   *verify.Verifier
 	version    string
 
-	maxClockAhead time.Duration
+	archiveKeep, maxClockAhead time.Duration
 
 	changingUsers sync.Mutex // held from the check that an administrator remains until the change is applied
 	exporting     *exportSlots
@@ -113,7 +117,7 @@ func New(c Config) *Admin {
 	return &Admin{
 		access: c.Access, address: c.Address, clock: c.Clock, cluster: c.Cluster, disk: c.Disk, endpoint: c.Endpoint,
 		databases: c.Databases, engine: c.Databases.Default(), healer: c.Healer, keyring: c.Keyring, log: c.Log, measured: c.Measured, members: c.Members,
-		judge: c.Judge, longWrites: c.LongWrites,
+		incidents: c.Incidents, archiveKeep: c.ArchiveKeep, judge: c.Judge, longWrites: c.LongWrites,
 		memory: c.Memory, peers: c.Peers, progress: c.Progress, replica: c.Replica, report: c.Report, self: c.Self,
 		sessions: c.Sessions, stores: c.Stores, trust: c.Trust, upgrader: c.Upgrader, uploader: c.Uploader,
 		verifier: c.Verifier, version: c.Version, maxClockAhead: c.MaxClockAhead,

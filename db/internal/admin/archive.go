@@ -52,6 +52,17 @@ func (c *caller) archiver(context.Context, raft.Term, []string) (*rows.Table, *f
 	return rows.Encode(Archiver{u.Status().Writer}), nil
 }
 
+// Retention is the answer to the verb retention.
+type Retention struct {
+	// Keep is the member's --archive-keep, or 0 if it has no archive.
+	Keep time.Duration `column:"keep"`
+}
+
+// retention implements the verb by which the leader learns what a member would keep.
+func (c *caller) retention(context.Context, raft.Term, []string) (*rows.Table, *fault.Error) {
+	return rows.Encode(Retention{c.admin.archiveKeep}), nil
+}
+
 const healingFormat = "database=%d first=%d last=%d time=%d"
 
 // FormatHealing returns the argument of the verb healed.

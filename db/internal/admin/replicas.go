@@ -87,8 +87,8 @@ func (c *caller) hashes(_ context.Context, _ raft.Term, args []string) (*session
 	return rows.Encode(votes...), failed
 }
 
-// incidents implements the verb by which a peer requests this node's recent healings and divergences.
-func (c *caller) incidents(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
+// healings implements the verb by which a peer requests this node's recent healings and divergences.
+func (c *caller) healings(context.Context, raft.Term, []string) (*session.Table, *fault.Error) {
 	return rows.Encode(c.admin.healer.Incidents()...), nil
 }
 

@@ -90,9 +90,10 @@ func (ad *Admin) describeCluster(v *survey.View) {
 	v.Warnings = ad.clusterWarnings()
 }
 
-// clusterWarnings runs the health checks of the replicated state.
+// clusterWarnings runs the health checks of what all members know.
 func (ad *Admin) clusterWarnings() []control.Warning {
 	return slices.Concat(
+		ad.incidents.List.Warnings(),
 		survey.Time.Warn(ad.clock.Warning(), "check the clocks with `rsqld time` first"),
 		survey.Leaders.Warn(ad.members.LeadersWarning(), "name only voters"),
 		survey.Upgrade.Warn(ad.upgrader.Warning(),

@@ -52,6 +52,8 @@ type Decision struct {
 	// Differing contains the members with another value. Without Right, it has all with a value, unless they agree.
 	// Missing contains the other members without a value.
 	Differing, Missing []raft.ID
+	// Witnesses is the number of independent copies among Sound.
+	Witnesses int
 	// IsDeadlocked reports that no value can get a majority, even with the missing votes and the dependent ones.
 	IsDeadlocked bool
 }
@@ -106,7 +108,7 @@ func decide(id engine.DatabaseID, votes map[raft.ID]Vote, voters []raft.ID) Deci
 	}
 	for value, nodes := range holders {
 		if lineages(nodes, votes) > independent/2 {
-			d.Right, d.Sound = value, nodes
+			d.Right, d.Sound, d.Witnesses = value, nodes, lineages(nodes, votes)
 		}
 	}
 	d.IsDeadlocked = d.Right == "" && len(holders) > 1 && most+silent <= len(voters)/2

@@ -17,6 +17,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/engine/verdict"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/incident"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
@@ -32,6 +33,7 @@ type Config struct {
 	ClusterID     identity.Cluster
 	Endpoint      *transport.Endpoint
 	Databases     *engine.Set
+	Incidents     *incident.List
 	Judge         *Judge
 	Keeper        *Keeper
 	Life          *task.Lifetime
@@ -54,6 +56,7 @@ type Healer struct {
 	clusterID     identity.Cluster
 	endpoint      *transport.Endpoint
 	databases     *engine.Set
+	incidents     *incident.List
 	judge         *Judge
 	keeper        *Keeper
 	life          *task.Lifetime
@@ -68,6 +71,8 @@ type Healer struct {
 	diskReserve int64
 
 	requests requests
+	// published is the state of the History that publishHealings has last seen.
+	published *records
 	// led is the last index that this node was seen to apply as the leader. compared is that of the last conclusive
 	// comparison of chains.
 	led, compared atomic.Uint64
@@ -79,7 +84,7 @@ func New(c Config) *Healer {
 		arrivals: c.Arrivals, cluster: c.Cluster, clusterID: c.ClusterID, databases: c.Databases, endpoint: c.Endpoint,
 		judge: c.Judge, life: c.Life, log: c.Log, quarantine: c.Quarantine, replica: c.Replica, self: c.Self,
 		updateFitness: c.UpdateFitness, versions: c.Versions, volume: c.Volume, diskReserve: c.DiskReserve,
-		keeper: c.Keeper,
+		keeper: c.Keeper, incidents: c.Incidents,
 	}
 }
 
@@ -141,6 +146,7 @@ func (hl *Healer) healOnce(ctx context.Context, now time.Time) {
 	hl.updateFitness() // reads may have found damage
 	hl.pauseForSnapshot(ctx)
 	hl.keeper.settle(hl.replica.ApplyErr())
+	hl.publishHealings()
 	quarantined, failed := hl.databases.Quarantined(), hl.failure()
 	if errors.Is(failed, engine.ErrUpgrade) || errors.Is(failed, verdict.ErrAwaited) {
 		return // a snapshot does not help

@@ -71,6 +71,11 @@ func (in Incident) IsOpen() bool { return in.Repaired == 0 }
 
 func (in Incident) isDispute() bool { return in.IsOpen() && in.Kind == Disputed }
 
+// endsWith reports whether the incident is a dispute that ends if a comparison at an index confirms the copy.
+func (in Incident) endsWith(at raft.Index, onlyResults bool) bool {
+	return in.isDispute() && !in.Replaced && in.Found <= at && (in.Results || !onlyResults)
+}
+
 // IncidentRow is a row of the verb incidents.
 type IncidentRow struct {
 	Incident Incident `column:"incident,json"`
@@ -82,6 +87,8 @@ type origin struct {
 	Source raft.ID `json:"source,omitempty"`
 	// Earlier is the Source of the file that it has replaced.
 	Earlier raft.ID `json:"earlier,omitempty"`
+	// IsFirst reports that the node had no data before, and that no check has confirmed any copy since.
+	IsFirst bool `json:"first,omitempty"`
 	// Received is the applied index at its installation. Confirmed is the index of the last check that found it right.
 	Received  raft.Index `json:"received,omitempty"`
 	Confirmed raft.Index `json:"confirmed,omitempty"`
@@ -233,8 +240,7 @@ func (h *History) confirm(right []engine.DatabaseID, at raft.Index, onlyResults 
 	h.change(func(r *records) {
 		before := len(r.Incidents)
 		r.Incidents = slices.DeleteFunc(r.Incidents, func(in Incident) bool {
-			return in.isDispute() && !in.Replaced && in.Found <= at && (in.Results || !onlyResults) &&
-				slices.Contains(right, in.Database)
+			return in.endsWith(at, onlyResults) && slices.Contains(right, in.Database)
 		})
 		if len(r.Incidents) < before { // if the other node was removed, it reports no healing to the archive
 			r.contest(at, "another node had a different copy", h.now())

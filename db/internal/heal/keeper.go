@@ -119,7 +119,10 @@ func (k *Keeper) Replacing(rp files.Replacement) {
 	k.History.change(func(r *records) {
 		for id := range rp.Old {
 			old := r.Origins[id]
-			r.Origins[id] = origin{Source: source, Earlier: old.Source, Received: rp.Index, Confirmed: old.Confirmed}
+			r.Origins[id] = origin{
+				Source: source, Earlier: old.Source, Received: rp.Index, Confirmed: old.Confirmed,
+				IsFirst: old.IsFirst || k.Databases.Applied() == 0,
+			}
 			if in := r.openOf(id); in != nil {
 				in.Replaced, in.Kept = true, cmp.Or(in.Kept, kept[id])
 			}
@@ -211,6 +214,17 @@ func (k *Keeper) Unconfirmed() (names []string, received raft.Index) {
 	}
 	slices.Sort(names)
 	return names, received
+}
+
+// CheckFirstCopy returns an error while no consistency check has confirmed the data with which this node has begun.
+func (k *Keeper) CheckFirstCopy() error {
+	for id, o := range k.History.current.Load().Origins {
+		if name := k.nameOf(id); o.IsFirst && name != "" && k.Databases.Outage(id) == nil {
+			return fmt.Errorf("no comparison with the other voters has confirmed its copy of the database %s yet: "+
+				"replace no further disk; if this lasts, `rsqld status` names the cause", name)
+		}
+	}
+	return nil
 }
 
 // Warnings describes the copies of this node that are in question.

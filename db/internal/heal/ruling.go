@@ -45,6 +45,7 @@ func (hl *Healer) obey(ctx context.Context, r ruling) {
 			}
 		case d.Database == AllDatabases, mine == "", !hl.keeper.History.hadCopyAt(d.Database, r.at):
 		case mine == d.Right:
+			hl.noteUndecided(r, d)
 			right = append(right, d.Database)
 		case slices.ContainsFunc(r.voters, contradicts):
 			hl.dispute(r, d)

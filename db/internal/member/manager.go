@@ -11,6 +11,7 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/incident"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/internal/trust"
@@ -29,6 +30,7 @@ type Config struct {
 	ClusterID identity.Cluster
 	Endpoint  *transport.Endpoint
 	Engine    *engine.Engine
+	Incidents *incident.List
 	Log       *slog.Logger
 	Replica   *replica.Replica
 	Secret    identity.Secret
@@ -47,6 +49,7 @@ type Manager struct {
 	clusterID identity.Cluster
 	endpoint  *transport.Endpoint
 	engine    *engine.Engine
+	incidents *incident.List
 	log       *slog.Logger
 	replica   *replica.Replica
 	secret    identity.Secret
@@ -66,8 +69,8 @@ type Manager struct {
 func New(c Config) *Manager {
 	return &Manager{
 		address: c.Address, clock: c.Clock, cluster: c.Cluster, clusterID: c.ClusterID, endpoint: c.Endpoint,
-		databases: c.Databases,
-		engine:    c.Engine, log: c.Log, replica: c.Replica, secret: c.Secret, self: c.Self, stores: c.Stores,
+		databases: c.Databases, incidents: c.Incidents,
+		engine: c.Engine, log: c.Log, replica: c.Replica, secret: c.Secret, self: c.Self, stores: c.Stores,
 		trust: c.Trust, upgrader: c.Upgrader,
 	}
 }

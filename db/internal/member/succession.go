@@ -11,6 +11,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/incident"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
@@ -55,6 +56,11 @@ func (mg *Manager) succeed(ctx context.Context, status *raft.Status) (raft.ID, *
 		if !has || !isReady || mg.mayBeAlive(ctx, status, old.ID) {
 			continue
 		}
+		mg.incidents.Record(incident.Event{ // first, because this leader may not outlast the change
+			Kind: incident.ReplacedDisk, Key: fmt.Sprint(m.ID), Node: m.Name,
+			Text:   fmt.Sprintf("has started with an empty disk, and has replaced node %d", old.ID),
+			Remedy: "if you have not replaced that disk, check that the data directory is on its volume",
+		})
 		var failed *fault.Error
 		if c.Voter(old.ID) && c.Learner(m.ID) {
 			failed = mg.Replace(ctx, status.Term, old.ID, m.ID)

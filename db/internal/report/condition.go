@@ -27,7 +27,7 @@ func (rp *Reporter) Condition(ctx context.Context) control.Condition {
 	c := control.Condition{
 		Role: cluster.RoleName(rp.self.Node, status), Version: rp.version,
 		Applied: uint64(status.Applied), Commit: uint64(status.Commit),
-		Ready: failed == nil, Findings: rp.Findings(), Archive: rp.archiveState(), Healings: rp.healings(listedTime),
+		Ready: failed == nil, Findings: rp.Findings(), Archive: rp.archiveState(), Healings: rp.healings(),
 		Changing:    status.Configuration.Joint() || status.ConfigurationIndex > status.Commit,
 		Certificate: rp.keyring.Identity().Certificate.Leaf.NotAfter,
 		Connected:   []uint64{uint64(rp.self.Node)},
@@ -83,14 +83,6 @@ func (rp *Reporter) Findings() (found []control.Warning) {
 		add(survey.Damaged, text,
 			"it fetches them from another node; if none has a copy, use `rsqld restore --database NAME FILE`")
 	}
-	for _, h := range rp.healings(warnedTime) {
-		if h.Acknowledged {
-			add(survey.WrongResults,
-				fmt.Sprintf("had acknowledged writes to %s with other results than the majority", h.Database),
-				fmt.Sprintf("its copy is healed; check what applications did with results from before %s; "+
-					"this warning ends a day later", h.Time.Format(time.RFC3339)))
-		}
-	}
 	rp.mu.Lock()
 	checks := rp.checks
 	rp.mu.Unlock()
@@ -100,13 +92,13 @@ func (rp *Reporter) Findings() (found []control.Warning) {
 	return found
 }
 
-// A survey lists a healing for listedTime. One that concerns clients is also a warning for warnedTime.
-const listedTime, warnedTime = 7 * 24 * time.Hour, 24 * time.Hour
+// listedTime is for how long a survey lists a healing.
+const listedTime = 7 * 24 * time.Hour
 
 // healings returns the recent repairs of this node's copies.
-func (rp *Reporter) healings(within time.Duration) (list []control.Healing) {
+func (rp *Reporter) healings() (list []control.Healing) {
 	for _, in := range rp.keeper.History.Incidents() {
-		if !in.IsOpen() && in.Kind != heal.Contested && rp.clock.Now().Sub(in.Time) < within {
+		if !in.IsOpen() && in.Kind != heal.Contested && rp.clock.Now().Sub(in.Time) < listedTime {
 			list = append(list, control.Healing{Database: in.Name, Time: in.Time.UTC(), Kind: string(in.Kind),
 				Reason: in.Reason, Kept: in.Kept, Acknowledged: in.Acknowledged})
 		}
@@ -122,9 +114,9 @@ func (rp *Reporter) archiveState() *control.ArchiveState {
 	}
 	s := uploader.Status()
 	state := &control.ArchiveState{Age: time.Since(s.Current).Seconds(), Waiting: s.Waiting.Seconds(),
-		RecentGap: time.Since(s.LastGap) < survey.GapTime}
+		RecentGap: slices.ContainsFunc(rp.incidents.Warnings(), survey.ArchiveGap.Is)}
 	if rp.replica.Status().Role == raft.Leader { // the count of a former leader is outdated
-		state.Missing = s.Missing
+		state.Missing, state.Accepted = s.Missing, rp.acceptsGaps()
 	}
 	if s.Err != nil {
 		state.Error, state.Conflict = s.Err.Error(), errors.Is(s.Err, archive.ErrConflict)

@@ -11,6 +11,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/heal"
+	"github.com/rsqld/rsqld/db/internal/incident"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/member"
 	"github.com/rsqld/rsqld/db/internal/session"
@@ -49,11 +50,14 @@ type Config struct {
 	Stores    *store.Stores
 	// Uploader returns that of the archive, or nil.
 	Uploader func() *archive.Uploader
-	Keeper   *heal.Keeper
-	Verifier *verify.Verifier
-	Version  string
-	Volume   *disk.Volume
-	WAL      *wal.WAL
+	// AcceptsGaps reports whether all that the archive lacks is acknowledged.
+	AcceptsGaps func() bool
+	Incidents   *incident.List
+	Keeper      *heal.Keeper
+	Verifier    *verify.Verifier
+	Version     string
+	Volume      *disk.Volume
+	WAL         *wal.WAL
 }
 
 // Reporter describes the state of a node.
@@ -80,11 +84,14 @@ type Reporter struct {
 	tracer    *watch.Tracer
 	stores    *store.Stores
 	uploader  func() *archive.Uploader
+	incidents *incident.List
 	keeper    *heal.Keeper
 	verifier  *verify.Verifier
 	version   string
 	volume    *disk.Volume
 	wal       *wal.WAL
+
+	acceptsGaps func() bool
 
 	// httpAddress is the URL of the node's HTTP server, or nil.
 	httpAddress atomic.Pointer[string]
@@ -101,7 +108,7 @@ func New(c Config) *Reporter {
 	rp := &Reporter{
 		address: c.Address, clock: c.Clock, cluster: c.Cluster, clusterID: c.ClusterID, disk: c.Disk,
 		endpoint: c.Endpoint, databases: c.Databases, engine: c.Databases.Default(), journal: c.Journal, keyring: c.Keyring, life: c.Life,
-		judge: c.Judge, members: c.Members,
+		judge: c.Judge, members: c.Members, incidents: c.Incidents, acceptsGaps: c.AcceptsGaps,
 		measured: c.Measured, progress: c.Progress, replica: c.Replica, self: c.Self, sessions: c.Sessions,
 		space: c.Space, stores: c.Stores, tracer: c.Tracer, uploader: c.Uploader, verifier: c.Verifier, keeper: c.Keeper,
 		version: c.Version, volume: c.Volume, wal: c.WAL,

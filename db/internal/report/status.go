@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
@@ -47,6 +49,11 @@ func (rp *Reporter) Status() Status {
 	}
 }
 
+// isSuccessor reports whether a removed member had the address of this node.
+func (rp *Reporter) isSuccessor() bool {
+	return slices.ContainsFunc(rp.engine.State().Removed, func(m engine.Member) bool { return m.Address == rp.address })
+}
+
 // CheckReady returns an error unless this node has applied the recently committed entries, its log and its disk have space, its
 // clock is right, it knows a leader, it has its vote, and its replication is not stuck. If its data are older than lag, it tries to catch up, at
 // most for wait.
@@ -84,6 +91,10 @@ func (rp *Reporter) CheckReady(ctx context.Context, lag, wait time.Duration) *fa
 	}
 	if err := rp.members.CheckSeated(); err != nil {
 		return notReady("%v", err)
+	}
+	// Its predecessor is gone, and the next replacement could take the last right copy.
+	if err := rp.keeper.CheckFirstCopy(); err != nil && rp.isSuccessor() {
+		return notReady("this node has replaced a lost disk, and %v", err)
 	}
 	return nil
 }

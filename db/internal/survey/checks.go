@@ -22,6 +22,7 @@ var (
 	NotReady          = declare("not_ready")
 	Link              = declare("link")
 	WrongResults      = declare("wrong_results")
+	LostWrites        = declare("lost_writes")
 	Differs           = declare("differs")
 	NotCompared       = declare("not_compared")
 	Certificate       = declare("certificate")
@@ -34,6 +35,7 @@ var (
 	ArchiveBehind     = declare("archive_behind")
 	ArchiveIncomplete = declare("archive_incomplete")
 	ArchiveGap        = declare("archive_gap")
+	ReplacedDisk      = declare("replaced_disk")
 	DatabaseSize      = declare("database_size")
 	Time              = declare("time")
 	Leaders           = declare("leaders")
@@ -47,6 +49,9 @@ func declare(c Check) Check {
 	Checks = append(Checks, c)
 	return c
 }
+
+// Is reports whether a warning is one of this check.
+func (c Check) Is(w control.Warning) bool { return w.Check == string(c) }
 
 // Warn returns the warning of a check, or none if text is empty.
 func (c Check) Warn(text, remedy string) []control.Warning { return c.warnOf("", text, remedy) }

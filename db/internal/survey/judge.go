@@ -14,8 +14,6 @@ import (
 const (
 	maxArchiveAge     = 5 * time.Minute
 	nearlyFullPercent = 90
-	// GapTime is for how long a node reports a gap. An emptied archive has no record of what it lacks.
-	GapTime = 24 * time.Hour
 	// comparisonGrace is the time that a comparison may be late, after two intervals.
 	comparisonGrace = time.Hour
 )
@@ -131,12 +129,12 @@ func (v *View) archiveWarnings() (warnings []control.Warning) {
 		if waited := seconds(a.Waiting); waited > maxArchiveAge {
 			add(ArchiveStalled, fmt.Sprintf("has waited %v for an answer of the archive's store", waited), checkStore)
 		}
-		if leads && a.Missing > 0 {
+		if leads && a.Missing > 0 && !a.Accepted {
 			text := fmt.Sprintf("the archive lacks %d entries", a.Missing)
 			warnings = append(warnings, ArchiveIncomplete.Warn(text, list)...)
 		}
-		if a.RecentGap {
-			add(ArchiveGap, "has found the archive emptied or with a gap in the last day", list)
+		if a.RecentGap && !slices.ContainsFunc(v.Warnings, ArchiveGap.Is) { // the incident says more
+			add(ArchiveGap, "has found the archive emptied or with a gap", list)
 		}
 	}
 	return warnings

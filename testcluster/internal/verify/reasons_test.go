@@ -30,5 +30,7 @@ var reasons = []reason{
 	{"raft/replica", "Config.LogSizes", "the sizes of the log follow the data, the disk and the members"},
 	{"db/engine", "Export Engine.Export Restorable.Content", "the program restores an archive without further copies"},
 	{"db/archive", "Restorer.Size", "the program checks the disk before a restore"},
+	{"db/archive", "Witness Config.Witness", "the node turns the losses of the archive into incidents"},
+	{"db/datadir", "Dir.Archive Dir.SaveArchive", "a node and a recovery must know that the archive has existed"},
 	{"db/archive/s3", "Options.Logger", "it warns of ignored settings"},
 }

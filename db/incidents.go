@@ -1,0 +1,30 @@
+package db
+
+import (
+	"context"
+
+	"github.com/rsqld/rsqld/db/internal/incident"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// newCourier connects the list of incidents with those of the other members.
+func (n *Node) newCourier() *incident.Courier {
+	return &incident.Courier{
+		List: n.incidents,
+		Contacts: func() (contacts []incident.Contact) {
+			status := n.replica.Status()
+			for _, id := range status.Configuration.Members() {
+				if since := n.endpoint.ConnectedSince(id); !since.IsZero() {
+					contacts = append(contacts,
+						incident.Contact{Node: id, Since: since, Configuration: status.ConfigurationIndex})
+				}
+			}
+			return contacts
+		},
+		Send: func(ctx context.Context, to raft.ID, list string) bool {
+			failed := n.cluster.Tell(ctx, to, "incident_merge", list)
+			return failed == nil || failed.Class == sqlpb.Class_CLASS_PROTOCOL // an earlier release keeps no list
+		},
+	}
+}
