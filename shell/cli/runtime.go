@@ -58,13 +58,13 @@ func tuneCollector() {
 }
 
 // limitMemory returns the memory limit of a node, which is --memory or, if that is 0, the default. It sets the limit of
-// the garbage collector to three quarters of it, because the runtime does not count the memory of SQLite. If GOMEMLIMIT
+// the garbage collector to two thirds of it, because the runtime does not count the memory of SQLite. If GOMEMLIMIT
 // is set, it is not changed, and the default does not exceed it.
 func limitMemory(limit int64) int64 {
 	if os.Getenv("GOMEMLIMIT") != "" {
 		return cmp.Or(limit, max(memory.Least, min(memory.Default(), debug.SetMemoryLimit(-1))))
 	}
 	limit = cmp.Or(limit, memory.Default())
-	debug.SetMemoryLimit(limit / 4 * 3)
+	debug.SetMemoryLimit(limit / 3 * 2)
 	return limit
 }

@@ -3,6 +3,7 @@ package wholefile
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -20,7 +21,25 @@ type File struct {
 	force bool // replace an existing file
 	// dropsJournals permits the removal of its journals.
 	dropsJournals bool
+	// unsynced is the number of bytes since the last sync.
+	unsynced int
 }
+
+// syncBytes is how much is written between two syncs. A single sync of gigabytes would stop the log of a node on the
+// same disk for seconds.
+const syncBytes = 8 << 20
+
+// Write appends to the file.
+func (w *File) Write(b []byte) (int, error) {
+	n, err := w.File.Write(b)
+	if w.unsynced += n; err == nil && w.unsynced >= syncBytes {
+		w.unsynced, err = 0, w.Sync()
+	}
+	return n, err
+}
+
+// ReadFrom keeps io.Copy from going around Write.
+func (w *File) ReadFrom(r io.Reader) (int64, error) { return io.Copy(struct{ io.Writer }{w}, r) }
 
 // Create creates a file. It fails if the file or a journal of SQLite for it exists, unless force is set.
 // The caller must call Finish or Drop.
