@@ -1,12 +1,9 @@
 package cli
 
 import (
-	"cmp"
 	"os"
 	"runtime"
 	"runtime/debug"
-
-	"github.com/rsqld/rsqld/db/memory"
 )
 
 // leastProcessors is the minimum value of GOMAXPROCS for a node. A goroutine in fdatasync keeps its processor until the
@@ -55,16 +52,4 @@ func tuneCollector() {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(collectorPercent)
 	}
-}
-
-// limitMemory returns the memory limit of a node, which is --memory or, if that is 0, the default. It sets the limit of
-// the garbage collector to two thirds of it, because the runtime does not count the memory of SQLite. If GOMEMLIMIT
-// is set, it is not changed, and the default does not exceed it.
-func limitMemory(limit int64) int64 {
-	if os.Getenv("GOMEMLIMIT") != "" {
-		return cmp.Or(limit, max(memory.Least, min(memory.Default(), debug.SetMemoryLimit(-1))))
-	}
-	limit = cmp.Or(limit, memory.Default())
-	debug.SetMemoryLimit(limit / 3 * 2)
-	return limit
 }
