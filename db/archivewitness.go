@@ -97,8 +97,8 @@ func (w *archiveWitness) Abandoned(epoch string, end raft.Index) {
 		Kind: incident.AbandonedWrites, Key: epoch,
 		Text: fmt.Sprintf("the archive has writes that this cluster lacks, as after a recovery or a return to older "+
 			"disks: its epoch %s continues up to entry %d", epoch, end),
-		Remedy: fmt.Sprintf("before they expire, save them with `rsqld archive restore %s --epoch %s --data DIR`, "+
-			"and compare that cluster with this one", w.address, epoch),
+		Remedy: fmt.Sprintf("before they expire, save them with `rsqld archive restore %s --epoch %s --into NAME`, "+
+			"for each --database, and compare", w.address, epoch),
 	})
 }
 

@@ -153,6 +153,19 @@ var healthCauses = map[string]healthCause{
 		noError(c, os.Rename(dir, dir+".moved"))
 		c.Node(1).Exec("insert into t values(2)")
 	}},
+	"older disk": {nodes: 1, says: says{survey.LostWrites: "the archive has writes that"}, harm: func(c *patient) {
+		c.fillArchive()
+		image := c.Node(1).Image()
+		c.Node(1).Exec("insert into t values(3)")
+		c.Node(1).Stop()
+		c.Node(1).Revert(image)
+		c.Node(1).Start()
+	}},
+	"empty disk": {says: says{survey.ReplacedDisk: "n3: has started with an empty disk"}, harm: func(c *patient) {
+		c.Node(3).Stop()
+		noError(c, os.RemoveAll(c.Node(3).Dir()))
+		c.Node(3).Start()
+	}},
 	"deleted object": {nodes: 1, says: says{survey.ArchiveIncomplete: "the archive lacks"}, harm: func(c *patient) {
 		store := archive.Directory(c.fillArchive())
 		objects, err := store.List(c.Context(), "")

@@ -75,8 +75,8 @@ groups:
         expr: max by (job, check, node) (rsqld_health_warnings{check="archive_gap"}) > 0
         labels: {severity: warning}
         annotations:
-          summary: "Changes have left the log before they were archived"
-          action: "The moments in the gap cannot be restored. `rsqld archive list ADDRESS` shows it. A larger --log-max-bytes allows longer outages."
+          summary: "The archive was emptied, or has a gap"
+          action: "`rsqld incidents` shows what is lost, and ends the alert. A larger --log-max-bytes allows longer outages of the store."
       - alert: RsqldUnhealthy
         expr: max by (job, check, node) (rsqld_health_warnings{check!~"quorum|leader|unreachable|disk|database_size|certificate|differs|disputed|wrong_results|damaged|not_compared|archive_behind|archive_failing|archive_stalled|archive_incomplete|archive_gap|upgrade"}) > 0
         for: 5m

@@ -215,7 +215,7 @@ func (v *invoices) rowsAt(n *Node, database string) (text string) {
 	return text
 }
 
-// faultsAt returns the warnings of a node, without the one that stays for a day after a spoiled leader was healed.
+// faultsAt returns the warnings of a node, without the one that stays after a spoiled leader was healed.
 func (v *invoices) faultsAt(n *Node) string {
 	healed := regexp.MustCompile(`.*had acknowledged writes to (` + strings.Join(v.blemished, "|") + `) with .*\n`)
 	return healed.ReplaceAllString(v.warningsAt(n), "")

@@ -13,6 +13,8 @@
 //   - chains, hashes: ask for the result chain of each database; for its hash in a verification that has ended
 //   - compare: asks the leader for a verification after an index
 //   - incidents: asks for the recent healings and divergences of a node
+//   - incident_merge: sends the list of package incident
+//   - retention: asks for how long a node would keep the moments of the archive
 //   - doubt: asks for the code of the doubtful error at an index: 0 if the node has applied the entry without one, no
 //     row if it has not tried it
 //   - archiver, healed: ask which object of the archive announces the leader; have a healing recorded there

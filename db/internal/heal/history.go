@@ -62,6 +62,8 @@ type Incident struct {
 	Stopped bool `json:"stopped,omitempty"`
 	// Sound contains the voters that had the right copy.
 	Sound []raft.ID `json:"sound,omitempty"`
+	// Dissenters are the members whose copies have differed from a disputed one.
+	Dissenters []raft.ID `json:"dissenters,omitempty"`
 	// Overruling is the verdict that is the reason of the incident, or zero.
 	Overruling Overruling `json:"overruling,omitzero"`
 }
@@ -227,6 +229,9 @@ func (h *History) open(incidents ...Incident) (isNew bool) {
 			}
 			old.Results, old.Acknowledged = old.Results || in.Results, old.Acknowledged || in.Acknowledged
 			old.Stopped = old.Stopped || in.Stopped
+			if in.Dissenters != nil {
+				old.Dissenters = in.Dissenters
+			}
 		}
 	})
 	return isNew

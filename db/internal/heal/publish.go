@@ -2,6 +2,7 @@ package heal
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/rsqld/rsqld/db/internal/incident"
 )
@@ -35,11 +36,12 @@ func (hl *Healer) publishHealings() {
 	}
 }
 
-// noteUndecided records a dispute that a decision ends only because the other copy is gone: it neither outvotes that copy,
-// nor has a second witness.
+// noteUndecided records a dispute that a decision ends only because the other copy is gone, and without a
+// second witness.
 func (hl *Healer) noteUndecided(r ruling, d Decision) {
 	in := hl.keeper.History.current.Load().openOf(d.Database)
-	if in == nil || !in.endsWith(r.at, r.isOfResults) || len(d.Differing) > 0 || d.Witnesses > 1 {
+	if in == nil || !in.endsWith(r.at, r.isOfResults) || d.Witnesses > 1 ||
+		slices.ContainsFunc(in.Dissenters, hl.replica.Status().Configuration.Member) {
 		return
 	}
 	hl.incidents.Record(incident.Event{

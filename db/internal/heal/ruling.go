@@ -69,12 +69,14 @@ func (hl *Healer) incident(r ruling, d Decision, kind Kind, reason string) Incid
 // dispute records that a copy differs from that of a voter, and that neither is known to be right.
 func (hl *Healer) dispute(r ruling, d Decision) {
 	var others []string
+	var dissenters []raft.ID
 	for _, id := range d.Differing {
 		if d.Values[id] != d.Values[hl.self.Node] {
-			others = append(others, hl.cluster.MemberName(id))
+			others, dissenters = append(others, hl.cluster.MemberName(id)), append(dissenters, id)
 		}
 	}
 	in := hl.incident(r, d, Disputed, "it differs from that of "+strings.Join(others, " and "))
+	in.Dissenters = dissenters
 	if hl.keeper.History.open(in) {
 		hl.log.Error("the copies of a database differ, and none has a majority",
 			"node", hl.self.Node, "database", in.Name, "index", r.at, "err", in.Reason)

@@ -3,7 +3,6 @@ package incident
 import (
 	"context"
 	"encoding/json"
-	"sync"
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/task"
@@ -35,7 +34,6 @@ type Courier struct {
 	// Send passes the JSON of a list to a member, and reports whether that needs no further attempt.
 	Send func(ctx context.Context, to raft.ID, list string) bool
 
-	mu sync.Mutex // serializes Share
 	// sent contains the version of the list that each contact has.
 	sent map[Contact]uint64
 }
@@ -54,8 +52,12 @@ func (c *Courier) Run(ctx context.Context) {
 
 // Share makes one attempt for each contact that lacks the present list.
 func (c *Courier) Share(ctx context.Context) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	select {
+	case c.List.sharing <- struct{}{}:
+		defer func() { <-c.List.sharing }()
+	case <-ctx.Done():
+		return
+	}
 	list, version := c.List.current()
 	if len(list) == 0 {
 		return

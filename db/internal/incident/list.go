@@ -43,8 +43,8 @@ type List struct {
 	dir *datadir.Dir
 	log *slog.Logger
 	now func() time.Time
-	// changed holds a signal for the Courier.
-	changed chan struct{}
+	// changed holds a signal for the Courier, and sharing a token while that sends.
+	changed, sharing chan struct{}
 
 	mu sync.Mutex // guards the fields below
 	// all is sorted by time. It is replaced and never modified. It keeps acknowledged incidents that are no longer listed,
@@ -57,7 +57,7 @@ type List struct {
 
 // Open reads the list of a node. If the file is damaged, it logs that and continues with what the other members send.
 func Open(dir *datadir.Dir, log *slog.Logger, now func() time.Time) *List {
-	l := &List{dir: dir, log: log, now: now, changed: make(chan struct{}, 1)}
+	l := &List{dir: dir, log: log, now: now, changed: make(chan struct{}, 1), sharing: make(chan struct{}, 1)}
 	text, err := os.ReadFile(dir.File(file))
 	if err == nil {
 		err = json.Unmarshal(text, &l.all)
