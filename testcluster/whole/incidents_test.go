@@ -238,7 +238,9 @@ func TestElectionKeepsTheRetention(t *testing.T) {
 			}
 			n.Stop() // it forgets what it has heard
 			n.Start()
+			c.awaitReady()
 			c.Until("the transfer", func() error { return c.Admin().Control("transfer", fmt.Sprint("n", n.number)) })
+			c.must(c.Admin().Control("archive")) // now it writes the archive, and checks it next
 			c.archiveWrites(2)
 		}
 		shorten(c.Node(2), c.Node(3))
