@@ -216,6 +216,7 @@ func TestRecoveryAbandonsArchivedWrites(t *testing.T) {
 // A leader with a short --archive-keep deletes nothing that another voter would keep, also if that is down.
 func TestElectionKeepsTheRetention(t *testing.T) {
 	withArchive(t, 3, func(c *Cluster, dir string) {
+		c.archiveWrites(1) // a moment that has no snapshot of its own
 		early := archive.Target{Index: c.Leader().db.Status().Raft.Applied}
 		findEarly := func() error {
 			histories, err := archive.Read(c.Context(), archive.Directory(dir))
