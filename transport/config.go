@@ -71,6 +71,9 @@ type Config struct {
 	// OnCloned is called once if this process must end because another one runs as the same node. The error wraps
 	// ErrCloned. The Endpoint sends no further messages.
 	OnCloned func(error)
+	// OnLaterEpoch is called each time that this node has dialled a peer of a later epoch, which answered at address.
+	// It may block, and Close waits for it.
+	OnLaterEpoch func(peer raft.ID, address string)
 	// OnSession serves an SQL session. When it returns, the stream is flushed and closed. The context ends when the
 	// other end closes the stream, when its connection is lost, and when the Endpoint closes.
 	OnSession func(context.Context, *Session)
@@ -133,6 +136,9 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.OnCloned == nil {
 		c.OnCloned = func(error) {}
+	}
+	if c.OnLaterEpoch == nil {
+		c.OnLaterEpoch = func(raft.ID, string) {}
 	}
 	if c.OnClock == nil {
 		c.OnClock = func(raft.ID, int64) {}

@@ -170,6 +170,7 @@ func (e *Endpoint) dialMember(ctx context.Context, p *peer, to netip.AddrPort) (
 		return nil, err
 	}
 	if id != p.id {
+		e.peekEpoch(ctx, conn, id)
 		err = &mismatch{fmt.Sprintf("node %d answers at the address of node %d", id, p.id)}
 		e.release(conn)
 		shut(conn, codeMismatch, err.Error())
@@ -178,7 +179,7 @@ func (e *Endpoint) dialMember(ctx context.Context, p *peer, to netip.AddrPort) (
 	return conn, nil
 }
 
-// discard closes a connection that is not needed, because another address of the name has answered first.
+// discard closes a connection that is not needed, in a way that the peer does not log.
 func (e *Endpoint) discard(conn *quic.Conn) {
 	e.release(conn)
 	shut(conn, codeDuplicate, "the two nodes are connected at another address")
@@ -278,5 +279,28 @@ func (e *Endpoint) seek(ctx context.Context, address string) (raft.ID, error) {
 			e.logPeerFailure(id, conn.RemoteAddr(), err)
 		}
 	})
+	return id, nil
+}
+
+// Identify returns the node of the cluster that answers at address (host:port), which may be this one. It makes no
+// lasting connection. For a host name it uses only the present answer of DNS, because a remembered IP address may be
+// that of any node that has claimed the name.
+func (e *Endpoint) Identify(ctx context.Context, address string) (raft.ID, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ask := func(ctx context.Context, to netip.AddrPort) (raft.ID, error) {
+		ctx, cancel := context.WithTimeout(ctx, seekTimeout)
+		defer cancel()
+		conn, id, err := e.dial(ctx, net.UDPAddrFromAddrPort(to))
+		if err == nil {
+			_, _ = conn.AcceptUniStream(ctx) // before its hello, the node would log an incomplete handshake
+			e.discard(conn)
+		}
+		return id, err
+	}
+	id, err := names.Dial(ctx, names.NewBook(ctx, e.config.resolver), address, ask, func(raft.ID) {})
+	if err != nil {
+		return 0, fmt.Errorf("asking who answers at %s: %w", address, err)
+	}
 	return id, nil
 }

@@ -24,6 +24,8 @@
 // All addresses of a host name are tried, and its lookup has its own time. While DNS is slow or fails, the endpoint dials
 // the addresses at which it has reached a member before (known.go).
 //
+// Nodes of different epochs do not connect. OnLaterEpoch informs the one that a recovery has left behind (epoch.go).
+//
 // # Two processes of one node
 //
 // If two processes run with copies of one data directory, one ID could vote twice and acknowledge entries with two

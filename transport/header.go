@@ -29,6 +29,14 @@ type mismatch struct{ text string }
 
 func (m *mismatch) Error() string { return m.text }
 
+// epochGap is the mismatch of two nodes of which one was left behind by a recovery.
+type epochGap struct {
+	*mismatch
+	behind bool // this node is the one
+}
+
+func (g *epochGap) Unwrap() error { return g.mismatch }
+
 // checkHeader compares a header with its connection. from is the node that the certificate names. incarnation is zero
 // for the first header of a connection.
 func (e *Endpoint) checkHeader(h *peerpb.StreamHeader, from raft.ID, incarnation uint64) error {
@@ -87,6 +95,7 @@ func (e *Endpoint) checkEpoch(text string, from raft.ID) error {
 	default:
 		left = e.self
 	}
-	return &mismatch{fmt.Sprintf("node %d was left behind when the cluster was recovered without it (epoch %v): "+
-		"to bring it back, stop it, delete its data directory and join as a new node", left, kept)}
+	text = fmt.Sprintf("node %d was left behind when the cluster was recovered without it (epoch %v): "+
+		"to bring it back, stop it, delete its data directory and join as a new node", left, kept)
+	return &epochGap{&mismatch{text}, left == e.self}
 }

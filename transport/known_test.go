@@ -83,6 +83,26 @@ func TestOriginOfMemberIsRemembered(t *testing.T) {
 	}
 }
 
+// A node that claims the name of another machine is remembered there, and must not count as its owner.
+func TestIdentifyBelievesOnlyDNS(t *testing.T) {
+	t.Parallel()
+	r := newRealm(t)
+	two := r.start(2)
+	one := r.start(1, func(c *Config) { c.resolver = twoAddresses })
+	for address, want := range map[string]raft.ID{two.named(): 2, one.address(): 1} {
+		if id, err := one.Identify(timeout(t), address); id != want || err != nil {
+			t.Errorf("at %s: node %d, %v", address, id, err)
+		}
+	}
+	three := r.start(3, func(c *Config) { c.resolver, c.Known = failingDNS, KnownAddresses{two.named(): {loopback}} })
+	if id, err := three.Identify(timeout(t), two.named()); err == nil {
+		t.Errorf("node %d was found without DNS", id)
+	}
+	if logged := r.logs.lines("WARN"); len(logged) > 0 || one.Connected(2) {
+		t.Errorf("connected: %t, logged: %v", one.Connected(2), logged)
+	}
+}
+
 func TestSeekAndJoinTryAllAddresses(t *testing.T) {
 	t.Parallel()
 	r := newRealm(t)

@@ -87,6 +87,7 @@ func (e *Endpoint) serveLink(conn *quic.Conn, peer raft.ID, dialled bool) (up bo
 	}
 	defer e.unregister(l)
 	if err := l.exchangeHellos(); err != nil {
+		e.noteEpoch(conn, peer, dialled, err)
 		err = l.reject(err)
 		e.handleRefusal(l)
 		return false, err

@@ -207,8 +207,7 @@ func (e *Endpoint) Executions(peer raft.ID) []*sqlpb.Execution {
 
 // servePeer serves a connection that a peer dialled.
 func (e *Endpoint) servePeer(conn *quic.Conn, peer raft.ID) {
-	if peer == e.self {
-		e.refuse(conn.RemoteAddr(), fmt.Errorf("it calls itself node %d, as this node does: two nodes run on copies of one data directory", peer))
+	if peer == e.self { // it has dialled a former owner of its address; the peers detect a copy, see clone.go
 		shut(conn, codeMismatch, fmt.Sprintf("this is also node %d", peer))
 		return
 	}

@@ -377,13 +377,15 @@ func TestWrongNodeAnswers(t *testing.T) {
 	}
 }
 
-// Two nodes with copies of one data directory do not connect, and both logs contain the reason.
+// Two nodes with copies of one data directory do not connect.
 func TestSameNodeTwice(t *testing.T) {
 	r := newRealm(t)
 	a, copied := r.start(1), r.start(1)
 	a.SetPeers(map[raft.ID]string{2: copied.address()})
-	r.logs.await(t, "refused a connection from "+a.address(), "it calls itself node 1, as this node does")
 	r.logs.await(t, "no connection with a peer", "node=1 peer=2", "node 1 answers at the address of node 2")
+	if a.Connected(1) || a.Connected(2) || copied.Connected(1) {
+		t.Error("they are connected")
+	}
 }
 
 // Connections of a node of another cluster, with an expired certificate, without a certificate or with another protocol

@@ -21,6 +21,8 @@ var reasons = []reason{
 	{"shell/repl", "Options.Connect Options.Members Shell.Connect Shell.Members",
 		"the program owns the connections that .connect changes"},
 	{"transport", "Config.TakeSocket", "all kinds of connections share one budget of descriptors"},
+	{"transport", "Endpoint.Identify Config.OnLaterEpoch",
+		"the node decides who gets a vote, and whether a recovery has left it behind"},
 	{"db/sqltext", "ParseUpsert", "upserts get reserved ids, and ParseInsert has promised to refuse them"},
 	{"db/sqlite", "Freeze Frozen Scratch ErrReplaced", "only the binding sees the writes of checkpoints"},
 	{"snapshot", "Of Content Image.HasFailed", "a snapshot reads the frozen databases instead of a copy"},
