@@ -67,6 +67,8 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 		Space:       n.space.Local,
 		OnSpace:     n.space.SetPeer,
 		OnSession:   n.onSession, OnJoin: n.onJoin, OnKey: n.onKey, OnSnapshot: n.onSnapshot,
+
+		OnLaterEpoch: n.stopLeftBehind,
 	})
 	if err != nil {
 		return errors.Join(fmt.Errorf("opening the endpoint: %w", err), log.Close(), conn.Close())
@@ -173,7 +175,7 @@ func (n *Node) assembleChanges() {
 	n.members = member.New(member.Config{
 		Address: n.address, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Endpoint: n.endpoint,
 		Engine: n.engine, Log: n.log, Replica: n.replica, Secret: n.secret, Self: n.self, Stores: n.stores,
-		Trust: n.trust, Upgrader: n.upgrader, Databases: n.databases, Incidents: n.incidents,
+		Trust: n.trust, Upgrader: n.upgrader, Databases: n.databases, Incidents: n.incidents, Name: n.config.Name,
 	})
 	n.verifier = verify.New(verify.Config{
 		Cluster: n.cluster, Databases: n.databases, Endpoint: n.endpoint, Log: n.log, Replica: n.replica, Self: n.self,

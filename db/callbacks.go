@@ -103,3 +103,14 @@ func (n *Node) stopClone(why error) {
 	n.replica.Fail(fmt.Errorf("%w; keep one of the two directories and delete the other: "+
 		"a new node joins the cluster with an empty one", why))
 }
+
+// stopLeftBehind stops the node if a peer of a later epoch proves that the cluster was recovered without it.
+func (n *Node) stopLeftBehind(peer raft.ID, address string) {
+	if !n.awaitOpen(n.life.Context()) {
+		return
+	}
+	if why := n.cluster.CheckLeftBehind(n.life.Context(), peer, address, n.config.ElectionTimeout); why != nil {
+		n.log.Error("the node stops because the cluster was recovered without it", "node", n.self.Node, "err", why)
+		n.replica.Fail(why)
+	}
+}

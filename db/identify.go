@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/join"
@@ -56,6 +57,19 @@ func (n *Node) identify(ctx context.Context, conn *sockets, known bool) (err err
 		CertificateLifetime: n.config.CertificateLifetime,
 	})
 	return n.keyring.Load()
+}
+
+// adoptName makes Config.Name the name of a known node, unless another member has it. The node then publishes it.
+func (n *Node) adoptName() {
+	name := n.config.Name
+	isTaken := func(m engine.Member) bool { return m.Name == name && m.ID != n.self.Node }
+	if name == "" || name == n.self.Name || slices.ContainsFunc(n.engine.Members(), isTaken) {
+		return
+	}
+	n.self.Name = name
+	if err := n.dir.Commit(n.self); err != nil { // the disk may be full
+		n.log.Warn("the new name of the node was not stored", "node", n.self.Node, "name", name, "err", err)
+	}
 }
 
 // checkSoleNode looks at a node that has founded a cluster, was always alone, and is now told to join. Its user expects

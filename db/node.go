@@ -167,6 +167,7 @@ func (n *Node) openParts(ctx context.Context) error {
 		return errors.Join(err, conn.Close())
 	}
 	if known {
+		n.adoptName()
 		if err := n.checkSoleNode(); err != nil {
 			return errors.Join(err, log.Close(), conn.Close())
 		}

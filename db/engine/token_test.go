@@ -93,6 +93,36 @@ func TestMemberIDs(t *testing.T) {
 	}
 }
 
+// From version 6, an admission marks the member at its address whatever its name, and a member can be renamed.
+func TestChangingNames(t *testing.T) {
+	t.Parallel()
+	for version, want := range map[uint32]string{5: "n1 a b c", 6: "n1 a-old b-old d"} {
+		l, e := openAt(t, version)
+		for _, name := range []string{"a", "b", "c", "n1"} {
+			if r := l.admit(e, name, "a:1", false); errors.Is(r.Err, ErrMemberName) != (name == "n1") {
+				t.Errorf("version %d, admitting %s: %v", version, name, r.Err)
+			}
+		}
+		if got := e.Members()[3].Name; got != "c" {
+			t.Errorf("version %d: a refused admission has renamed c to %s", version, got)
+		}
+		for _, name := range []string{"d", "d", "n1", ""} {
+			change := &commandpb.SetMember{Member: &commandpb.Member{Id: 4, Name: name, Address: "a:1"}}
+			l.command(&commandpb.Command{Body: &commandpb.Command_SetMember{SetMember: change}})
+			if r := l.apply(e)[0]; (r.Err != nil) != (name == "n1" && version == 6) {
+				t.Errorf("version %d, renaming to %q: %v", version, name, r.Err)
+			}
+		}
+		var names []string
+		for _, m := range e.Members() {
+			names = append(names, m.Name)
+		}
+		if got := strings.Join(names, " "); got != want {
+			t.Errorf("version %d has the names %s, want %s", version, got, want)
+		}
+	}
+}
+
 // A chosen name that another member has is refused, and a default name gets a number. A node with the name and the
 // address of a member replaces it, and that member is renamed. The name of a removed member is free.
 func TestMemberNames(t *testing.T) {

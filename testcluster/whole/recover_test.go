@@ -1,10 +1,13 @@
 package whole
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
+	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/offline"
 )
 
@@ -50,5 +53,89 @@ func TestRecover(t *testing.T) {
 			c.AddNode().Start()
 		}
 		work()
+	})
+}
+
+// recoverAlone makes a stopped node the only member of a new epoch.
+func (n *Node) recoverAlone() {
+	found, err := offline.Survey(n.Dir())
+	n.cluster.must(err)
+	choice, err := offline.Choose([]offline.Copy{found})
+	n.cluster.must(err)
+	_, err = offline.Recover(choice)
+	n.cluster.must(err)
+}
+
+func (c *Cluster) awaitLeftBehind(n *Node) {
+	c.Helper()
+	c.awaitRemoval(n)
+	if !c.hasLogged(fmt.Sprintf(`recovered without it" node=%d `, n.number)) {
+		c.Errorf("%v has not logged why it stops", n)
+	}
+}
+
+// Nodes that a recovery has left behind stop, wherever they find the recovered cluster.
+func TestLeftBehindStops(t *testing.T) {
+	for name, test := range map[string]func(c *Cluster, survivor *Node){
+		"a majority returns": func(c *Cluster, survivor *Node) {
+			c.Node(1).Start()
+			c.Node(2).Start()
+			c.Leader()
+			survivor.Start()
+			c.awaitLeftBehind(c.Node(2))
+		},
+		"the survivor has moved": func(c *Cluster, survivor *Node) {
+			survivor.Move()
+			survivor.Start()
+			c.Node(1).Configure(func(config *db.Config) { config.Join = []string{survivor.Address()} })
+			c.Node(1).Start()
+		},
+		"a new node has an old address": func(c *Cluster, survivor *Node) {
+			survivor.Move()
+			survivor.Start()
+			c.must(os.RemoveAll(c.Node(2).Dir()))
+			c.Node(2).Start()
+			c.Node(1).Start()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			Start(t, Options{}, func(c *Cluster) {
+				for _, n := range c.nodes {
+					n.Kill()
+				}
+				c.Node(3).recoverAlone()
+				test(c, c.Node(3))
+				c.awaitLeftBehind(c.Node(1))
+				c.awaitReady()
+			})
+		})
+	}
+}
+
+// Neither a recovered copy of a voter nor a recovered learner stops a cluster, even during elections and restarts.
+func TestDrillStopsNobody(t *testing.T) {
+	t.Parallel()
+	Start(t, Options{Nodes: 4, Learners: 1}, func(c *Cluster) {
+		voters := c.nodes[:3]
+		drills := []*Node{c.Node(3).Clone(), c.Node(4)}
+		c.Node(4).Stop()
+		for _, n := range voters {
+			n.Configure(func(config *db.Config) { config.Join = nil })
+		}
+		for _, n := range drills {
+			n.recoverAlone()
+			n.Start() // with the addresses of all running nodes
+		}
+		for _, n := range voters {
+			n.Kill()
+			time.Sleep(2 * time.Second)
+			n.Start()
+			time.Sleep(10 * time.Second)
+		}
+		c.awaitReady()
+		if !c.hasLogged("was left behind") {
+			c.Error("the nodes have not met")
+		}
 	})
 }

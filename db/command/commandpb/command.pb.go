@@ -2427,7 +2427,8 @@ func (x *UseToken) GetDefaultName() bool {
 	return false
 }
 
-// SetMember changes the address and the learner flag of a member, or deletes it (removed). Names and keys never change.
+// SetMember changes the address and the learner flag of a member, or deletes it (removed). Keys never change.
+// From execution version 6, a name that is not empty renames the member.
 type SetMember struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Member        *Member                `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`

@@ -6,7 +6,7 @@
 // docs/contributing/protocol.md describes the verbs of clients. Members send these to each other:
 //
 //   - admit: relays a join request to the leader
-//   - announce, address-hints, http: publish a new address; exchange known addresses; ask for the HTTP address
+//   - announce, address-hints, http: publish a new address or name; exchange known addresses; ask for the HTTP address
 //   - authority, authority_key: ask which authorities a node uses; request the key of the newest one
 //   - extent: ask for the applied index, the size of a snapshot, and whether the node can send one
 //   - chain, verified: ask for the hash of the results up to an index; ask for the progress of verify

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/session"
@@ -62,7 +62,8 @@ type removalNote struct {
 // empty disk, because a script that removes it may be slower than the leader.
 func (ad *Admin) goneAlready(node string, missing *fault.Error) (*session.Table, *fault.Error) {
 	for _, m := range ad.engine.State().Removed {
-		if strings.Contains(m.Name, "-old") && (node == m.Name || node == fmt.Sprint(uint64(m.ID))) {
+		former := model.FormerName(m.Name)
+		if former != "" && (node == m.Name || node == former || node == fmt.Sprint(uint64(m.ID))) {
 			return rows.Encode(removalNote{"node " + node + " is no longer a member: nothing was changed"}), nil
 		}
 	}
@@ -101,7 +102,7 @@ func (c *caller) admit(ctx context.Context, term raft.Term, args []string) (*ses
 	return rows.Encode(cluster.Admission{Answer: packed}), nil
 }
 
-// announce implements the verb by which a member publishes its new address.
+// announce implements the verb by which a member publishes its new address, or with a third argument its new name.
 func (c *caller) announce(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
 	id, failed := c.admin.cluster.ParseMember(args[0])
 	if failed != nil {
@@ -112,6 +113,9 @@ func (c *caller) announce(ctx context.Context, term raft.Term, args []string) (*
 	}
 	if id != c.session.Peer {
 		return nil, fault.Denied("node %d may not change the address of node %d", c.session.Peer, id)
+	}
+	if len(args) > 2 {
+		return &session.Table{}, c.admin.members.SetName(ctx, term, id, args[2])
 	}
 	return &session.Table{}, c.admin.members.SetAddress(ctx, term, id, args[1])
 }

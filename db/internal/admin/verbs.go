@@ -104,7 +104,7 @@ var Verbs = map[string]verb{
 	"archive":        {audited: true, Role: identity.RoleAdmin, leader: true, repeats: true, run: (*caller).archive},
 	"archiver":       {Role: identity.RoleRead, peers: true, Learner: true, run: (*caller).archiver},
 	"healed":         {Role: identity.RoleAdmin, peers: true, Learner: true, Minimum: 1, maximum: 1, run: (*caller).healed},
-	"announce":       {Role: identity.RoleAdmin, leader: true, peers: true, Learner: true, Minimum: 2, maximum: 2, run: (*caller).announce},
+	"announce":       {Role: identity.RoleAdmin, leader: true, peers: true, Learner: true, Minimum: 2, maximum: 3, run: (*caller).announce},
 }
 
 func (c *caller) prepare(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {

@@ -10,6 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -21,6 +22,12 @@ type Member struct {
 	Address string
 	// Learner reports that the member is a permanent learner, which the leader does not promote.
 	Learner bool
+}
+
+// Precedes reports whether later has joined at the address of m. The mark that the admission left in the name of m
+// distinguishes this from members that exchange their addresses.
+func (m Member) Precedes(later Member) bool {
+	return m.ID < later.ID && m.Address == later.Address && model.FormerName(m.Name) != ""
 }
 
 // Members returns the known members, sorted by ID. Until this node has applied the entry that admitted it, it uses the
@@ -61,10 +68,17 @@ func (cl *Cluster) MemberWithKey(key []byte) raft.ID {
 	return 0
 }
 
-// ParseMember returns the ID of the member with the ID or the name text.
+// ParseMember returns the ID of the member with the ID or the name text. A predecessor is also found by its former
+// name, unless another member has it.
 func (cl *Cluster) ParseMember(text string) (raft.ID, *fault.Error) {
-	for _, m := range cl.Members() {
+	members := cl.Members()
+	for _, m := range members {
 		if m.Name == text || strconv.FormatUint(uint64(m.ID), 10) == text {
+			return m.ID, nil
+		}
+	}
+	for _, m := range members {
+		if model.FormerName(m.Name) == text && slices.ContainsFunc(members, m.Precedes) {
 			return m.ID, nil
 		}
 	}

@@ -99,10 +99,11 @@ func (mg *Manager) Admit(ctx context.Context, term raft.Term, request *joinpb.Jo
 	if err := mg.checkProof(request, exporter, key); err != nil {
 		return refuse("%v", err)
 	}
-	name := mg.nameFor(request)
-	if id := mg.predecessor(name, request.Address, key); id != 0 && (id == mg.self.Node || mg.endpoint.Connected(id)) {
-		return &joinpb.JoinAnswer{Error: fmt.Sprintf("node %d has the same name and address and is still connected", id), Retry: true}, nil
+	if id := mg.occupant(request.Address); id != 0 && mg.cluster.MemberWithKey(key) == 0 {
+		return &joinpb.JoinAnswer{Retry: true, Error: fmt.Sprintf("node %d has the address %s and is still connected: "+
+			"unless this node replaces it, correct --advertise or --listen", id, request.Address)}, nil
 	}
+	name := mg.nameFor(request)
 	ctx = store.ForOperator(ctx) // the proof shows that an operator wants this node
 	result, failed := mg.stores.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_UseToken{UseToken: &commandpb.UseToken{
 		Id: request.TokenId, DefaultName: request.DefaultName,
@@ -170,7 +171,7 @@ func (mg *Manager) checkProof(request *joinpb.JoinRequest, exporter, key []byte)
 }
 
 // nameFor returns the name that a joining node claims. If its default name got a number when it first joined from its
-// address, it claims that name again, and so becomes the successor of that member.
+// address, it claims that name again. Before model.ChangingNames, only this makes it the successor of that member.
 func (mg *Manager) nameFor(request *joinpb.JoinRequest) string {
 	for _, m := range mg.engine.Members() {
 		suffix, related := strings.CutPrefix(m.Name, request.Name)
@@ -184,15 +185,19 @@ func (mg *Manager) nameFor(request *joinpb.JoinRequest) string {
 // numberSuffix matches what an admission may add to a default name.
 var numberSuffix = regexp.MustCompile(`^(-\d+)?$`)
 
-// predecessor returns the member with the name and the address of a joining node, or 0. It has lost its data directory,
-// unless the new node has the wrong address.
-func (mg *Manager) predecessor(name, address string, key []byte) raft.ID {
+// occupant returns a running member that has an address, or 0.
+func (mg *Manager) occupant(address string) raft.ID {
 	for _, m := range mg.engine.Members() {
-		if m.Name == name && m.Address == address && !slices.Equal(m.PublicKey, key) {
+		if m.Address == address && mg.isConnected(m.ID) {
 			return m.ID
 		}
 	}
 	return 0
+}
+
+// isConnected reports whether a member is this node or has a connection with it.
+func (mg *Manager) isConnected(id raft.ID) bool {
+	return id == mg.self.Node || mg.endpoint.Connected(id)
 }
 
 func (mg *Manager) joinMembers() (members []*joinpb.Member) {

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -10,7 +11,6 @@ import (
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/incident"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/task"
@@ -38,9 +38,13 @@ type Config struct {
 	Stores    *store.Stores
 	Trust     *trust.Keeper
 	Upgrader  *store.Upgrader
+
+	// Name is that of db.Config.
+	Name string
 }
 
-// Manager admits nodes and changes the members while this node is the leader, and publishes this node's address.
+// Manager admits nodes and changes the members while this node is the leader, and publishes this node's address and
+// name.
 type Manager struct {
 	address   string
 	clock     *cluster.Clock
@@ -51,6 +55,7 @@ type Manager struct {
 	engine    *engine.Engine
 	incidents *incident.List
 	log       *slog.Logger
+	name      string
 	replica   *replica.Replica
 	secret    identity.Secret
 	self      datadir.Node
@@ -63,13 +68,16 @@ type Manager struct {
 	healthChecked time.Time
 	// damagedSince is when this leader has noticed damage or last looked for a successor, or zero.
 	damagedSince time.Time
+	// nameWarning is the last logged reason why the name of this node is not published.
+	nameWarning string
+	probes      *probes
 }
 
 // New returns a Manager. It starts no goroutine.
 func New(c Config) *Manager {
 	return &Manager{
 		address: c.Address, clock: c.Clock, cluster: c.Cluster, clusterID: c.ClusterID, endpoint: c.Endpoint,
-		databases: c.Databases, incidents: c.Incidents,
+		databases: c.Databases, incidents: c.Incidents, name: cmp.Or(c.Name, c.Self.Name),
 		engine: c.Engine, log: c.Log, replica: c.Replica, secret: c.Secret, self: c.Self, stores: c.Stores,
 		trust: c.Trust, upgrader: c.Upgrader,
 	}
@@ -83,10 +91,12 @@ const (
 	choreDelay   = 500 * time.Millisecond
 )
 
-// Run publishes a changed address of this node. On the leader it also changes the voters and the table of members, and
-// yields to a preferred leader. All of this waits for the cluster, whereas followMembers creates the connections that it needs
-// and therefore runs in another goroutine.
+// Run publishes a changed address or name of this node. On the leader it also changes the voters and the table of
+// members, and yields to a preferred leader. All of this waits for the cluster, whereas followMembers creates the
+// connections that it needs and therefore runs in another goroutine.
 func (mg *Manager) Run(ctx context.Context) {
+	mg.probes = newProbes(ctx, mg.endpoint.Identify, mg.log)
+	defer mg.probes.running.Wait()
 	logged := "" // the last logged error; repetitions are not logged
 	mg.cluster.Poll(ctx, func() bool {
 		bounded, cancel := context.WithTimeout(ctx, mg.cluster.AnswerTimeout(choreTimeout))
@@ -108,7 +118,7 @@ func (mg *Manager) Run(ctx context.Context) {
 		if announced || failed != nil {
 			task.Sleep(ctx, choreDelay) // poll returns if ctx has ended
 		}
-		return hurries || mg.hasChores()
+		return mg.probes.endRound() || hurries || mg.hasChores()
 	})
 }
 
@@ -121,36 +131,4 @@ func (mg *Manager) hasChores() bool {
 		m, known := mg.cluster.Member(p.ID)
 		return p.Learner && p.Alive && !p.CaughtUp && known && !m.Learner
 	})
-}
-
-// announce publishes this node's address if the table of members contains another one. It reports whether it has
-// changed the table.
-func (mg *Manager) announce(ctx context.Context) bool {
-	member, known := mg.cluster.Member(mg.self.Node)
-	if !known || len(mg.engine.Members()) == 0 || member.Address == mg.address || !mg.endpoint.Active() {
-		return false
-	}
-	failed := mg.cluster.AtLeader(ctx, func(leader raft.ID, term raft.Term) *fault.Error {
-		if leader == mg.self.Node {
-			return mg.SetAddress(ctx, term, mg.self.Node, mg.address)
-		}
-		return mg.cluster.Tell(ctx, leader, "announce", fmt.Sprint(uint64(mg.self.Node)), mg.address)
-	})
-	if failed == nil {
-		mg.log.Info("published a new address", "node", mg.self.Node, "address", mg.address, "before", member.Address)
-	}
-	return failed == nil
-}
-
-// SetAddress stores the new address of a member. This node is the leader of term.
-func (mg *Manager) SetAddress(ctx context.Context, term raft.Term, id raft.ID, address string) *fault.Error {
-	member, known := mg.cluster.Member(id)
-	if !known {
-		return fault.Protocol("there is no node %d", id)
-	}
-	if member.Address == address {
-		return nil // a repeated request whose first answer was lost
-	}
-	member.Address = address
-	return mg.stores.Change(ctx, term, setMember(member, false))
 }

@@ -136,6 +136,8 @@ const (
 	UpsertIDs Rule = 6
 	// adaptedTransactions: the setting sql.transactions has the value always-concurrent.
 	adaptedTransactions Rule = 6
+	// ChangingNames: an admission marks the members at its address whatever their names, and SetMember can rename.
+	ChangingNames Rule = 6
 )
 
 // SettingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database

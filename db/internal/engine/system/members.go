@@ -123,23 +123,59 @@ func (t *Tables) nextID() (raft.ID, error) {
 }
 
 // claimName returns the name of a new member. A name that another member has is refused, or gets a number if it is only
-// a default. If the other member also has the same address, it has lost its data directory and is this node's
-// predecessor. The new member then gets the name, and the predecessor is renamed.
+// a default. A member with the same address has lost its data directory and is this node's predecessor. It is marked by
+// a new name, which frees its former one. Before ChangingNames, only a member with the same name is marked.
 func (t *Tables) claimName(m *commandpb.Member, isDefault bool) (string, error) {
+	if t.Follows(model.ChangingNames) {
+		if err := t.markMembersAt(m.Address); err != nil {
+			return "", err
+		}
+	}
 	holder, address, err := t.memberByName(m.Name)
 	switch {
 	case err != nil || holder == 0:
 		return m.Name, err
 	case address == m.Address:
-		old, err := t.freeName(m.Name + "-old")
-		if err != nil {
-			return "", err
-		}
-		return m.Name, t.changeMember("UPDATE _rsqld_members SET name = ? WHERE id = ?", old, int64(holder))
+		return m.Name, t.markMember(holder, m.Name)
 	case !isDefault:
 		return "", model.ErrMemberName
 	}
 	return t.freeName(m.Name)
+}
+
+// markMembersAt marks the members at an address that have no mark yet.
+func (t *Tables) markMembersAt(address string) error {
+	var found []Member
+	const sql = "SELECT id, name FROM _rsqld_members WHERE address = ? AND NOT removed ORDER BY id"
+	err := model.Query(t.Conn, sql, func(stmt *sqlite.Stmt) error {
+		found = append(found, Member{ID: raft.ID(stmt.ColumnInt64(0)), Name: stmt.ColumnText(1)})
+		return nil
+	}, address)
+	for _, m := range found {
+		if err == nil && model.FormerName(m.Name) == "" {
+			err = t.markMember(m.ID, m.Name)
+		}
+	}
+	return err
+}
+
+func (t *Tables) markMember(id raft.ID, name string) error {
+	old, err := t.freeName(name + model.OldSuffix)
+	if err != nil {
+		return err
+	}
+	return t.renameMember(id, old)
+}
+
+// renameMember gives a member a name that no other one has.
+func (t *Tables) renameMember(id raft.ID, name string) error {
+	switch holder, _, err := t.memberByName(name); {
+	case err != nil:
+		return err
+	case holder != 0 && holder != id:
+		return model.ErrMemberName
+	}
+	return t.changeMember("UPDATE _rsqld_members SET name = ? WHERE id = ? AND NOT removed", name, int64(id))
 }
 
 // freeName returns name, with a number if a member has it.
@@ -162,11 +198,16 @@ func (t *Tables) memberByName(name string) (id raft.ID, address string, err erro
 	return id, address, err
 }
 
-// setMember changes a member's address and permanent learner flag, or removes the member.
+// setMember changes a member's address, its permanent learner flag and its name if it has one, or removes the member.
 func (t *Tables) setMember(s *commandpb.SetMember) error {
 	id := raft.ID(s.Member.Id)
 	if s.Removed {
 		return t.changeMember("UPDATE _rsqld_members SET removed = 1 WHERE id = ? AND NOT removed", int64(id))
+	}
+	if s.Member.Name != "" && t.Follows(model.ChangingNames) {
+		if err := t.renameMember(id, s.Member.Name); err != nil {
+			return err
+		}
 	}
 	return t.updateMember(id, s.Member)
 }
