@@ -48,6 +48,9 @@ var healthCauses = map[string]healthCause{
 		survey.NotReady: "n1: "}},
 	"cut link": {says: says{survey.Link: "n2: has no connection with n3"},
 		harm: func(c *patient) { c.Network.Cut(whole.Between(2, 3), 0) }},
+	"copied address": {says: says{survey.SharedAddress: "n3: has the same address as n2"}, harm: func(c *patient) {
+		c.restartWith(3, func(config *db.Config) { config.Advertise = c.Node(2).Address() })
+	}},
 	"full disk": {nodes: 1, says: says{survey.Disk: "n1: disk full"}, harm: func(c *patient) {
 		c.restartWith(1, func(config *db.Config) { config.DiskReserve = 1 << 40 })
 	}},

@@ -21,6 +21,7 @@ var (
 	Disputed          = declare("disputed")
 	NotReady          = declare("not_ready")
 	Link              = declare("link")
+	SharedAddress     = declare("shared_address")
 	WrongResults      = declare("wrong_results")
 	LostWrites        = declare("lost_writes")
 	Differs           = declare("differs")

@@ -36,7 +36,7 @@ func (v *View) Judge() control.Survey {
 		n.Findings = nil // they become warnings
 	}
 	s.Warnings = slices.Concat(v.quorumWarnings(), v.nodeWarnings(), v.missingLinks(), v.archiveWarnings(),
-		v.comparisonWarnings(), v.sizeWarnings(), v.Warnings)
+		v.comparisonWarnings(), v.sizeWarnings(), v.sharedAddresses(), v.Warnings)
 	slices.SortStableFunc(s.Warnings, func(a, b control.Warning) int { return rank(a) - rank(b) })
 	if s.Well = len(s.Warnings) == 0; s.Well {
 		s.Warnings = []control.Warning{} // not null in JSON
