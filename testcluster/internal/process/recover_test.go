@@ -1,8 +1,6 @@
 package process
 
 import (
-	"context"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,7 +11,7 @@ import (
 
 // TestDrillRecovery proves that a cluster can be recovered from one of three nodes with all acknowledged writes, after
 // the founder and another node were lost, and can then grow to three nodes again. If a lost node returns with its old
-// disk, it logs the remedy and does not affect the cluster.
+// disk, it exits with the remedy and does not affect the cluster.
 func TestDrillRecovery(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -43,13 +41,11 @@ func TestDrillRecovery(t *testing.T) {
 	w.check(survivor)
 
 	back.Launch()
-	back.eventually("to log that it was left behind", func(context.Context) error {
-		const says = "was left behind when the cluster was recovered without it"
-		if log := back.Logs.String(); !strings.Contains(log, says) || !strings.Contains(log, "delete its data directory") {
-			return fmt.Errorf("the log does not contain %q", says)
-		}
-		return nil
-	})
+	back.awaitExit(3)
+	const says = "was left behind when the cluster was recovered without it"
+	if log := back.Logs.String(); !strings.Contains(log, says) || !strings.Contains(log, "an empty data directory") {
+		t.Errorf("the node that was left behind logs\n%s", log)
+	}
 	before := TermOf(t, survivor)
 	nodes = []*Process{survivor}
 	for _, name := range []string{"n4", "n5"} {
