@@ -103,7 +103,7 @@ func (s *servedNode) serve(socket net.Listener, config db.Config, o httpOptions)
 		return errors.Join(usageError("%v", err), socket.Close())
 	}
 	if s.server, err = httpapi.Serve(socket, s.api, o.server); err != nil {
-		return errors.Join(usageError("%v", err), s.api.Close())
+		return errors.Join(usageError("%w", err), s.api.Close())
 	}
 	s.AddHealthCheck(s.server.Warnings)
 	url, shared := urlOf(socket.Addr().String(), s.Address(), o.server.Insecure)

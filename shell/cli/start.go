@@ -113,6 +113,10 @@ func startCommand() command {
 				if err == nil {
 					err = e.start(ctx, config, o)
 				}
+				// A certificate, key, token or secret may arrive later, and a service manager retries only a failure.
+				if exitCode(err) == exitUsage && errors.Is(err, os.ErrNotExist) {
+					err = &exit{exitFailed, err}
+				}
 				if o.json() && !silent(err) {
 					config.Logger.Error("the node stopped", "err", err)
 					return &exit{code: exitCode(err)}
@@ -226,13 +230,21 @@ func (e *Environment) start(ctx context.Context, config db.Config, o startOption
 // openError returns the error of db.Open. A usage error gets its own exit code.
 func openError(err error) error {
 	if errors.Is(err, db.ErrUsage) {
-		return usageError("%s", strings.TrimPrefix(err.Error(), db.ErrUsage.Error()+": "))
+		return &exit{exitUsage, withoutUsage{err}}
 	}
 	if file, is := errors.AsType[*os.PathError](err); is && errors.Is(file, os.ErrPermission) {
 		return fmt.Errorf("%w; if another user, such as root, has created the node's files, change their owner", err)
 	}
 	return err
 }
+
+// withoutUsage omits the text of db.ErrUsage.
+type withoutUsage struct{ cause error }
+
+func (w withoutUsage) Error() string {
+	return strings.TrimPrefix(w.cause.Error(), db.ErrUsage.Error()+": ")
+}
+func (w withoutUsage) Unwrap() error { return w.cause }
 
 // closeNode closes a node. A signal during that time ends the process immediately.
 func (e *Environment) closeNode(n node, signals <-chan os.Signal, log *slog.Logger) error {

@@ -16,7 +16,7 @@ func readToken(text string) (token identity.Token, err error) {
 		return token, nil
 	}
 	if text, err = readArgument(text); err != nil {
-		return token, fmt.Errorf("%w: reading the join token: %v; `rsqld token` prints one", fault.ErrUsage, err)
+		return token, fmt.Errorf("%w: reading the join token: %w; `rsqld token` prints one", fault.ErrUsage, err)
 	}
 	if token, err = identity.ParseToken(text); err != nil {
 		return token, fmt.Errorf("%w: %v", fault.ErrUsage, err)
@@ -38,7 +38,7 @@ func ReadSecret(text string) (secret identity.Secret, err error) {
 		return secret, nil
 	}
 	if text, err = readArgument(text); err != nil {
-		return secret, fmt.Errorf("%w: reading the join secret: %v", fault.ErrUsage, err)
+		return secret, fmt.Errorf("%w: reading the join secret: %w", fault.ErrUsage, err)
 	}
 	if secret, err = identity.ParseSecret(text); err != nil {
 		return secret, fmt.Errorf("%w: %v", fault.ErrUsage, err)
