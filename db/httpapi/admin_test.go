@@ -49,6 +49,15 @@ func (e *events) next(into any) bool {
 	return false
 }
 
+// A node that has started without its disk founds a new cluster, which has revoked nothing.
+func TestTokenOfAnotherCluster(t *testing.T) {
+	token := serve(t, db.Config{}, httpapi.Options{}).control("user", "add", "ann")
+	s := serve(t, db.Config{}, httpapi.Options{})
+	for _, says := range []string{"the token is unknown to this cluster", "started without its disk"} {
+		s.expect("GET", "/v1/user", bearer(token), http.StatusUnauthorized, says)
+	}
+}
+
 // A page learns the role of its user.
 func TestUser(t *testing.T) {
 	s := serve(t, db.Config{}, httpapi.Options{})

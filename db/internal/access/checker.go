@@ -50,6 +50,10 @@ var (
 	errUnknownUser  = errors.New("there is no such user: an administrator can add it with `rsqld user add`")
 	errDisabledUser = errors.New("the user is disabled or has expired")
 	errRevoked      = errors.New("the credential was revoked or has expired: an administrator can create a new one with `rsqld user token`")
+	// The cluster forgets the tokens of `rsqld user revoke`, so it cannot tell them from those of another cluster.
+	errUnknownToken = errors.New("the token is unknown to this cluster: it belongs to another one, unless its user " +
+		"was revoked or removed; if this node has started without its disk, it may have founded a new cluster; " +
+		"otherwise an administrator can create a new token with `rsqld user token`")
 )
 
 // Role returns the current role of an account. The error is the reason why it has none.
@@ -125,7 +129,7 @@ func (ch *Checker) Resolve(a *Account) error {
 	if a.Name == "" {
 		token, known := ch.engine.Users().Token(a.Token)
 		if !known {
-			return errRevoked
+			return errUnknownToken
 		}
 		a.Name = token.User
 	}
