@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/transport"
@@ -22,6 +23,10 @@ func (n *Node) watchFiles(ctx context.Context) {
 	isFailing := false
 	for round := 0; task.Sleep(ctx, transport.UntilNext(fileCheckInterval)); round++ {
 		lost, err := n.lostFile()
+		if other := n.dir.Check(); other != nil { // afterwards, because it may be why a file seems lost
+			n.endService(other)
+			return
+		}
 		if lost != "" {
 			n.endService(fmt.Errorf("%s was deleted or moved while the node was running", n.dir.File(lost)))
 			return
@@ -51,8 +56,14 @@ func (n *Node) lostFile() (string, error) {
 }
 
 // endService keeps a node from acknowledging entries that it cannot keep. The only voter does not stop, because its
-// open files may be the last copy of the rows.
+// open files may be the last copy of the rows. It does if the next start finds other data, which are probably the real
+// ones.
 func (n *Node) endService(why error) {
+	if errors.Is(why, datadir.ErrReplaced) {
+		n.log.Error("the node stops because its directory was replaced", "node", n.self.Node, "err", why)
+		n.replica.Fail(why)
+		return
+	}
 	if c := n.replica.Status().Configuration; len(c.Voters) == 1 && c.Voter(n.self.Node) && !c.Joint() {
 		why = fmt.Errorf("%w: put it back and restart the node, or restore a backup; "+
 			"until the process ends, Linux has its deleted files in /proc/%d/fd", why, os.Getpid())

@@ -1,6 +1,7 @@
 package db
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -129,6 +130,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 		n.life.End()
 		return nil, errors.Join(err, config.closeSockets())
 	}
+	n.config.LogFiles = n.dir.Guard(n.config.LogFiles)
 	n.volume = disk.NewVolume(disk.VolumeConfig{Dir: n.dir, DiskSpace: n.config.DiskSpace})
 	_, size, err := n.volume.Space()
 	if err == nil {
@@ -137,6 +139,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	}
 	if err != nil {
 		n.life.End()
+		err = cmp.Or(n.dir.Check(), err) // the cause precedes its effects
 		return nil, errors.Join(err, n.closeParts())
 	}
 	return n, nil
@@ -152,6 +155,9 @@ func (n *Node) openParts(ctx context.Context) error {
 		return errors.Join(err, n.config.closeSockets())
 	}
 	known, err := n.loadSelf()
+	if err == nil {
+		err = n.dir.HoldParts()
+	}
 	if err != nil {
 		return errors.Join(err, n.config.closeSockets())
 	}

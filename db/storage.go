@@ -91,7 +91,7 @@ func (n *Node) openDatabases(ctx context.Context) (err error) {
 		MaxReaders: n.config.MaxReaders, ReaderTimeout: n.config.ReaderTimeout, Reserve: n.config.DiskReserve, KeptLogBytes: n.config.keptLogBytes,
 		Versions: n.config.Versions, BatchTime: batchTime, ConfirmErrors: true, ApplyFault: n.config.applyFault,
 		Memory: n.memory, MaxTempBytes: n.config.MaxTempBytes, MaxChangesBytes: n.config.ChangesMaxBytes,
-		MaxOpen: n.config.maxOpen, MaxLocked: n.config.maxLocked}
+		MaxOpen: n.config.maxOpen, MaxLocked: n.config.maxLocked, Guard: n.dir}
 	for {
 		if n.databases, err = engine.OpenSet(config); err == nil {
 			break
@@ -114,7 +114,7 @@ func (n *Node) openDatabases(ctx context.Context) (err error) {
 	if _, err := n.engine.VersionInUse(); err != nil && n.engine.Execution() == newest.Number {
 		return fmt.Errorf("opening the database: %w", err)
 	}
-	if n.arrivals, err = snapshot.OpenArrivals(wal.OS(), copies); err != nil {
+	if n.arrivals, err = snapshot.OpenArrivals(n.dir.Guard(wal.OS()), copies); err != nil {
 		return err
 	}
 	if cluster := n.engine.Cluster(); cluster != (identity.Cluster{}) && cluster != n.clusterID {
@@ -125,6 +125,9 @@ func (n *Node) openDatabases(ctx context.Context) (err error) {
 		return err
 	}
 	n.incidents = incident.Open(n.dir, n.log, n.config.Clock)
+	if err := n.reportUnknown(); err != nil {
+		return err
+	}
 	n.history = heal.OpenHistory(n.dir, n.log, n.config.Clock)
 	n.keeper = heal.NewKeeper(heal.KeeperConfig{
 		Databases: n.databases, Dir: n.dir, History: n.history, Log: n.log, Self: n.self.Node, Volume: n.volume,

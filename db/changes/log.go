@@ -39,6 +39,19 @@ type Config struct {
 	MaxBytes int64
 	// Logger receives errors and gaps.
 	Logger *slog.Logger
+	// Guard, if not nil, is asked before files are changed by their paths. Its error means that Dir leads to another
+	// directory for good.
+	Guard interface{ Check() error }
+}
+
+// guarded calls a function that changes files, unless the guard forbids it.
+func (c *Config) guarded(change func() error) error {
+	if c.Guard != nil {
+		if err := c.Guard.Check(); err != nil {
+			return err
+		}
+	}
+	return change()
 }
 
 // Log records and keeps changes. One goroutine at a time may record them, with all methods except Read and Status. The zero
@@ -160,7 +173,7 @@ func (l *Log) Add(event []byte) {
 		return
 	}
 	if l.Mark() == 0 && bytes.HasPrefix(event, unnumbered) {
-		if err := permitUnnumbered(l.config.Dir); err != nil {
+		if err := l.config.guarded(func() error { return permitUnnumbered(l.config.Dir) }); err != nil {
 			l.Fail(err)
 			return
 		}
@@ -221,8 +234,11 @@ func (l *Log) write(last uint64) {
 		return
 	}
 	if l.handle == nil {
-		var err error
-		if l.handle, err = os.OpenFile(newest.path, os.O_WRONLY, 0); err != nil {
+		err := l.config.guarded(func() (err error) {
+			l.handle, err = os.OpenFile(newest.path, os.O_WRONLY, 0)
+			return err
+		})
+		if err != nil {
 			l.Fail(fmt.Errorf("writing changes: %w", err))
 			return
 		}
@@ -267,7 +283,7 @@ func (l *Log) Publish(applied uint64, keep time.Duration) {
 		return // there was an error, and the next Publish tries again
 	}
 	if l.written > l.end {
-		if err := os.Truncate(newest.path, l.end); err != nil {
+		if err := l.config.guarded(func() error { return os.Truncate(newest.path, l.end) }); err != nil {
 			l.config.Logger.Warn("removing undone changes", "err", err)
 		}
 	}
@@ -296,7 +312,7 @@ func (l *Log) rotate(newest *file, keep time.Duration) {
 // begin creates a file for the changes after the last entry. A crash may have left bytes at the end of the previous
 // file.
 func (l *Log) begin() {
-	err := createDirectory(l.config.Dir)
+	err := l.config.guarded(func() error { return createDirectory(l.config.Dir) })
 	if newest := l.newest(); newest != nil && err == nil {
 		err = os.Truncate(newest.path, l.end)
 	}
@@ -365,7 +381,7 @@ func (l *Log) removeAll() {
 		return
 	}
 	l.removeFirst(len(l.files))
-	if err := removeFormat(l.config.Dir); err != nil {
+	if err := l.config.guarded(func() error { return removeFormat(l.config.Dir) }); err != nil {
 		l.config.Logger.Warn("removing old changes", "err", err)
 	}
 }
@@ -379,7 +395,8 @@ func (l *Log) remove(files, remaining []*file) {
 	}
 	l.forget(files, remaining)
 	for _, f := range files {
-		if err := os.Remove(f.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		err := l.config.guarded(func() error { return os.Remove(f.path) })
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			l.config.Logger.Warn("removing old changes", "err", err)
 		}
 	}

@@ -23,6 +23,8 @@ type Dir struct {
 	lock *os.File // nil if the directory is read-only and has no such file
 	// copies is nil unless the directory is read-only.
 	copies *copies
+	// places is nil unless Open has returned the Dir.
+	places *places
 }
 
 // nodeFormat is the newest format of node.json. A node without an epoch is written in format 1. A program that knows only
@@ -89,11 +91,20 @@ func Open(path string) (*Dir, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("creating the data directory: %w", err)
 	}
+	held, err := holdPlaces(path) // first, so that Check notices a mount during the wait for the lock
+	if err != nil {
+		return nil, fmt.Errorf("opening the data directory: %w", err)
+	}
 	lock, err := os.OpenFile(filepath.Join(path, "LOCK"), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("opening the data directory's lock: %w", err)
+		return nil, errors.Join(fmt.Errorf("opening the data directory's lock: %w", err), held.close())
 	}
-	return lockWith(path, lock)
+	d, err := lockWith(path, lock)
+	if err != nil {
+		return nil, errors.Join(err, held.close())
+	}
+	d.places = held
+	return d, nil
 }
 
 // lockWith locks a directory by an open file, which it closes after an error.
@@ -138,6 +149,9 @@ func (d *Dir) Close() (err error) {
 	if d.copies != nil {
 		err = os.RemoveAll(d.copies.parent)
 	}
+	if d.places != nil {
+		err = errors.Join(err, d.places.close())
+	}
 	if d.lock != nil {
 		err = errors.Join(err, d.lock.Close())
 	}
@@ -147,9 +161,13 @@ func (d *Dir) Close() (err error) {
 // Sync makes the names in the directory durable.
 func (d *Dir) Sync() error { return wal.OS().SyncDir(d.Path) }
 
-// File returns the path of a file in the directory.
+// File returns the path of a file in the directory. After Check has failed, it returns a path at which no file can
+// exist, so that no caller changes the files of another directory. A caller that keeps a path must use Check or Guard.
 func (d *Dir) File(elements ...string) string {
 	parent := d.Path
+	if d.Check() != nil {
+		parent = filepath.Join(os.DevNull, "replaced-data-directory")
+	}
 	if d.copies != nil && len(elements) > 0 && slices.Contains(d.copies.names, elements[0]) {
 		parent = d.copies.parent
 	}
@@ -190,10 +208,23 @@ func ReadNode(path string) (node Node, err error) {
 	return node, nil
 }
 
-// clearIncomplete removes the files of a node whose creation was interrupted.
+// restoreName is the directory in which `rsqld archive restore --data` builds a node.
+const restoreName = "restore.part"
+
+// clearIncomplete removes the files of a node whose creation was interrupted. A node creates its database after
+// node.json, so a directory that has one has lost that file.
 func (d *Dir) clearIncomplete() error {
+	if _, err := os.Lstat(d.File(restoreName)); err == nil {
+		return fmt.Errorf("%s contains %s but no node.json, because a restore was interrupted: "+
+			"repeat `rsqld archive restore ADDRESS --data %[1]s`, or use an empty directory with --data",
+			d.Path, restoreName)
+	}
 	parts := []string{"wal", "db", "tls", AdminFile, JoinToken}
-	if _, err := os.Stat(d.File("node.json.new")); err == nil {
+	databases, err := fs.Glob(os.DirFS(d.File("db")), "*/main.sqlite")
+	if err != nil {
+		return err
+	}
+	if _, err := os.Stat(d.File("node.json.new")); err == nil && databases == nil {
 		for _, part := range append(parts, "node.json.new") {
 			if err := os.RemoveAll(d.File(part)); err != nil {
 				return fmt.Errorf("removing the files of an interrupted first start: %w", err)
@@ -246,7 +277,7 @@ func (d *Dir) Commit(node Node) error {
 
 // Replace writes a file atomically and durably.
 func (d *Dir) Replace(name string, content []byte) error {
-	if err := durable.Replace(wal.OS(), d.File(name), content); err != nil {
+	if err := durable.Replace(d.Guard(wal.OS()), d.File(name), content); err != nil {
 		return fmt.Errorf("writing %s: %w", name, err)
 	}
 	return d.Sync()

@@ -11,4 +11,5 @@
 //
 // A [Dir] holds the lock. Its methods that write are atomic and durable: after a crash a file has its old or its new
 // content. The package does not open the log (wal/), the database (db/) or the certificates (tls/).
+// [Dir.Check] notices that the path leads to another directory than the locked one, as it does after a late mount.
 package datadir

@@ -70,6 +70,9 @@ type Config struct {
 	variants map[model.Execution]Version
 	// Files writes the files of uploads, and makes the position of a Set durable. The default is the operating system.
 	Files wal.Files
+	// Guard, if not nil, is asked before files are opened, created or removed. Its error means that Dir no longer leads
+	// to the directory that was opened.
+	Guard interface{ Check() error }
 	// Logger logs changes of state. The default is slog.Default.
 	Logger *slog.Logger
 	// Fault makes file operations of the writer and the checkpointer fail. It is used in tests. For the files of named

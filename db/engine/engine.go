@@ -164,7 +164,7 @@ func (e *Engine) close() error {
 	err := errors.Join(e.checkpointer.Close(), e.reads.Close())
 	e.verifications.working.Wait()
 	e.txns.EndExclusive(ErrClosed) // one may have begun meanwhile
-	if err := errors.Join(err, h.CloseWriter(), e.changes.Close()); err != nil {
+	if err := errors.Join(err, e.spareOtherLog(h), h.CloseWriter(), e.changes.Close()); err != nil {
 		return fmt.Errorf("closing the database: %w", err)
 	}
 	return nil

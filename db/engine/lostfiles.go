@@ -47,6 +47,9 @@ func (s *Set) whileUsable(ctx context.Context, f func() error) error {
 	if s.closed.Load() || s.Quarantined() != nil {
 		return nil
 	}
+	if err := s.root.generation.Load().CheckDir(); err != nil { // another directory shows no loss
+		return err
+	}
 	return f()
 }
 
@@ -133,4 +136,13 @@ func (s *Set) keepPositionFile() error {
 	s.syncing.release()
 	_, _, err := s.sync()
 	return err
+}
+
+// spareOtherLog precedes the closing of the writer, at which SQLite removes the write-ahead log by its path. SQLite
+// omits that if the path of the database has another inode number, but a file of another volume may have the same.
+func (e *Engine) spareOtherLog(h *txn.Hold) error {
+	if h.Writer() == nil || e.generation.Load().CheckDir() == nil {
+		return nil
+	}
+	return h.Writer().KeepLog()
 }

@@ -58,6 +58,7 @@ func (e *Engine) openCurrent() error {
 	if err != nil {
 		return err
 	}
+	found.Guard = e.config.Guard
 	// While the first connection is open, the writer need not recover the write-ahead log again.
 	stored, closeFirst := new(system.State), func() error { return nil }
 	if !isNew {
@@ -92,7 +93,9 @@ type fileOpener func(*txn.Hold) (*system.State, error)
 func (e *Engine) open(found files.Generation, changesDir string, openFile fileOpener) (err error) {
 	e.begin()
 	e.generation.Store(&found)
-	e.changes, err = changes.Open(changes.Config{Dir: changesDir, MaxBytes: e.config.MaxChangesBytes, Logger: e.log})
+	e.changes, err = changes.Open(changes.Config{
+		Dir: changesDir, MaxBytes: e.config.MaxChangesBytes, Logger: e.log, Guard: e.config.Guard,
+	})
 	if err != nil {
 		return err
 	}
@@ -160,6 +163,9 @@ func (e *Engine) openDefaultFile(h *txn.Hold, found files.Generation, isNew bool
 	if err != nil {
 		return nil, err
 	}
+	if err := found.SetAsideGenerations(); err != nil {
+		return nil, errors.Join(err, w.Close())
+	}
 	incoming := snapshot.IncomingPath(e.config.SnapshotDir, w.State.Base.Applied.Index+1)
 	if err := errors.Join(found.Salvage(incoming), found.RemoveOthers(w.State.Upload)); err != nil {
 		return nil, errors.Join(err, w.Close())
@@ -183,6 +189,9 @@ func (e *Engine) create(g files.Generation, fill func(*writer.Writer) error) err
 // openWriter opens the writer of a generation. If isNew is set, it creates the internal tables in the write-ahead log.
 // The database file then does not change before Writer.Finish.
 func (e *Engine) openWriter(g files.Generation, isNew bool) (*writer.Writer, error) {
+	if err := g.CheckDir(); err != nil {
+		return nil, err
+	}
 	file, clock := g.File(), sqlite.NewClock()
 	o := e.reserved(model.Options(g.Version, sqlite.WriterOptions(clock)))
 	o.Create, o.Fault = isNew, e.config.faultIn(g)

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -203,7 +204,7 @@ func (o *openFiles) closeIfIdle(e *Engine) {
 func (o *openFiles) closeFiles(e *Engine, h *txn.Hold) {
 	o.setOpen(e, false)
 	e.reads.Renew()
-	if err := e.checkpointer.Disconnect(); err != nil {
+	if err := errors.Join(e.checkpointer.Disconnect(), e.spareOtherLog(h)); err != nil {
 		e.log.Warn("closing a database that is not in use", "err", err)
 	}
 	h.Abandon() // the last connection moves the write-ahead log to the database

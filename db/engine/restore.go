@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -47,7 +46,7 @@ func (e *Engine) restore(h *txn.Hold, entry model.Entry) (*Result, error) {
 
 // succeed makes an uploaded file the current generation on disk, and returns its writer.
 func (e *Engine) succeed(h *txn.Hold, g files.Generation, entry model.Entry, r *Result) (*writer.Writer, error) {
-	if err := files.BeginLog(g.File()); err != nil {
+	if err := g.BeginLog(); err != nil {
 		return nil, model.OfEnvironment(err)
 	}
 	var w *writer.Writer
@@ -101,7 +100,7 @@ func (e *Engine) removeDropped(w *writer.Writer, before Upload) error {
 	if err := w.Sync(); err != nil {
 		return fmt.Errorf("syncing the end of an upload: %w", err)
 	}
-	if err := os.RemoveAll(e.generation.Load().Upload().Path()); err != nil {
+	if err := e.generation.Load().Upload().Remove(); err != nil {
 		e.log.Warn("the file of an ended upload remains until the next start", "err", err)
 	}
 	return nil

@@ -91,6 +91,9 @@ func OpenSet(config Config) (_ *Set, err error) {
 	s.open = newOpenFiles(s.root)
 	l, err := s.storedPosition()
 	if err == nil {
+		err = s.files().SetAsideUnknown(s.root.State(), l)
+	}
+	if err == nil {
 		err = s.files().RemoveOthers(l)
 	}
 	if err != nil {

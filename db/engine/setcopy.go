@@ -96,7 +96,7 @@ func (in *IncomingCopy) Close() error {
 func (in *IncomingCopy) moveTo(g files.Generation) error {
 	info, err := os.Stat(in.file.Name())
 	if err == nil {
-		err = errors.Join(files.RemoveTree(g.Path()), files.RemoveTree(g.Upload().Path()), g.Begin())
+		err = errors.Join(g.Remove(), g.Upload().Remove(), g.Begin())
 	}
 	if err == nil {
 		err = os.Rename(in.file.Name(), g.File())
@@ -142,7 +142,7 @@ func (in *IncomingCopy) Install(ctx context.Context, id DatabaseID) error {
 		err = fmt.Errorf("the copy has entry %d, which this node has not reached", file.Base.Applied.Index)
 	}
 	if err != nil {
-		return errors.Join(err, files.RemoveTree(g.Path()), files.RemoveTree(g.Upload().Path()))
+		return errors.Join(err, g.Remove(), g.Upload().Remove())
 	}
 	s.announce(files.ByCopy, s.Applied(), id)
 	return e.replaceFile(g, file)

@@ -102,7 +102,7 @@ func (s *Set) stateWithoutFile(id DatabaseID, chain Chain) *system.State {
 // replaces what an earlier attempt has left.
 func (s *Set) createNamed(entry raft.EntryID) (Chain, error) {
 	g := s.files().First(DatabaseID(entry.Index))
-	if err := files.RemoveTree(g.Dir); err != nil {
+	if err := g.RemoveAll(); err != nil {
 		return Chain{}, err
 	}
 	chain, err := s.createEmpty(g, entry)
@@ -121,7 +121,7 @@ func (s *Set) resetNamed(id DatabaseID, entry raft.EntryID) (Chain, error) {
 		return Chain{}, err
 	}
 	g := e.generation.Load().Next()
-	if err := files.RemoveTree(g.Path()); err != nil {
+	if err := g.Remove(); err != nil {
 		return Chain{}, err
 	}
 	chain, err := s.createEmpty(g, entry)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -81,7 +80,7 @@ func (s *Set) DropRows(through raft.Index, why error, note func(generation strin
 		err = errors.Join(err, s.open.disconnect(e, errRowsDropped))
 	}
 	for _, id := range s.position.IDs()[1:] {
-		err = errors.Join(err, files.RemoveTree(s.files().First(id).Dir))
+		err = errors.Join(err, s.files().First(id).RemoveAll())
 		s.open.setSize(id, 0)
 	}
 	return err

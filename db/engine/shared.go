@@ -36,7 +36,9 @@ type shared struct {
 }
 
 func newShared(c Config) *shared {
-	d := &files.Disk{Dir: c.Dir, SnapshotDir: c.SnapshotDir, Reserve: c.Reserve, FreeSpace: files.FreeSpace}
+	d := &files.Disk{
+		Dir: c.Dir, SnapshotDir: c.SnapshotDir, Reserve: c.Reserve, FreeSpace: files.FreeSpace, Guard: c.Guard,
+	}
 	limits := read.NewLimits(c.MaxReaders, cmp.Or(c.MaxTempBytes, DefaultMaxTempBytes), d, c.Memory, c.ReaderTimeout)
 	return &shared{
 		limits: limits, disk: d, trials: share.New(share.Trials, maxTrials),

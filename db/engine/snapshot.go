@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -247,7 +246,7 @@ func (e *Engine) DropRows(through raft.Index, why error, note func(generation st
 	}
 	next := e.generation.Load().Next()
 	var hollow *system.State
-	err := os.RemoveAll(next.Path())
+	err := next.Remove()
 	if err == nil {
 		err = e.create(next, func(w *writer.Writer) error {
 			hollow = &w.State
@@ -261,7 +260,7 @@ func (e *Engine) DropRows(through raft.Index, why error, note func(generation st
 		err = note(next.Name())
 	}
 	if err != nil {
-		return errors.Join(fmt.Errorf("creating a database without rows: %w", err), os.RemoveAll(next.Path()))
+		return errors.Join(fmt.Errorf("creating a database without rows: %w", err), next.Remove())
 	}
 	refusal := fmt.Errorf("%w: %w", ErrQuarantined, why)
 	e.quarantined.Store(&refusal)

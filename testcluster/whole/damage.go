@@ -54,6 +54,9 @@ func (c *Cluster) checkDamage() {
 	if !c.isDamaged && strings.Contains(c.History.String(), `msg="a database is damaged`) {
 		c.Error("violation: a node has found a damaged database")
 	}
+	if !c.isDamaged && strings.Contains(c.History.String(), "kind=unknown_database") {
+		c.Error("violation: a node cannot explain the files that a crash has left")
+	}
 }
 
 // directoryOf returns the directory of a named database in a data directory.

@@ -34,5 +34,9 @@ var reasons = []reason{
 	{"db/archive", "Restorer.Size", "the program checks the disk before a restore"},
 	{"db/archive", "Witness Config.Witness", "the node turns the losses of the archive into incidents"},
 	{"db/datadir", "Dir.Archive Dir.SaveArchive", "a node and a recovery must know that the archive has existed"},
+	{"db/datadir", "Dir.Check Dir.Guard Dir.HoldParts ErrReplaced",
+		"a node writes only to the directory that it has locked"},
+	{"db/engine", "Config.Guard", "a node writes only to the directory that it has locked"},
+	{"db/changes", "Config.Guard", "a node writes only to the directory that it has locked"},
 	{"db/archive/s3", "Options.Logger", "it warns of ignored settings"},
 }

@@ -81,7 +81,11 @@ func CopyDatabase(source, target string) error {
 
 // BeginLog sets the mode of a database to WAL (sqlite.org/fileformat2.html#file_format_version_numbers) and removes an
 // old write-ahead log. PRAGMA journal_mode would need a transaction, and a crash could leave its rollback journal.
-func BeginLog(path string) error {
+func (g Generation) BeginLog() error {
+	if err := g.CheckDir(); err != nil {
+		return err
+	}
+	path := g.File()
 	if err := RemoveIfExists(path + "-wal"); err != nil {
 		return err
 	}

@@ -44,10 +44,15 @@ type Generation struct {
 	// Family selects the files of the named databases, see named.go. A snapshot replaces them together with the
 	// generation.
 	Family int
+	// Guard is asked before files are opened, created or removed. It may be nil.
+	Guard Guard
 }
 
 // Open opens a connection to the database of the generation.
 func (g Generation) Open(o sqlite.Options) (*sqlite.Conn, error) {
+	if err := g.CheckDir(); err != nil {
+		return nil, err
+	}
 	return sqlite.Open(g.File(), model.Options(g.Version, o))
 }
 
@@ -153,10 +158,15 @@ func parseCurrent(text string) (int, error) {
 }
 
 // Next returns the generation that a snapshot creates while g is in use.
-func (g Generation) Next() Generation { return Generation{g.Dir, g.Number + 1, g.Version, g.Family} }
+func (g Generation) Next() Generation { return g.later(1) }
 
 // Upload returns the generation that an uploaded file creates while g is in use.
-func (g Generation) Upload() Generation { return Generation{g.Dir, g.Number + 2, g.Version, g.Family} }
+func (g Generation) Upload() Generation { return g.later(2) }
+
+func (g Generation) later(by int) Generation {
+	g.Number += by
+	return g
+}
 
 // Salvage moves the file of the next generation, which a crash left incomplete, to a path in the directory of
 // snapshots, so that the received part is not transferred again.
@@ -180,14 +190,17 @@ func (g Generation) RemoveOthers(u system.Upload) error {
 		if err != nil || number == g.Number || u.First != 0 && number == g.Upload().Number {
 			continue
 		}
-		if err := os.RemoveAll(filepath.Join(g.Dir, entry.Name())); err != nil {
-			return fmt.Errorf("removing generation %d, which is not in use: %w", number, err)
+		if err := g.removeTree(filepath.Join(g.Dir, entry.Name())); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
 func (g Generation) Begin() error {
+	if err := g.CheckDir(); err != nil {
+		return err
+	}
 	if err := os.MkdirAll(g.Path(), directoryPerm); err != nil {
 		return fmt.Errorf("creating generation %d: %w", g.Number, err)
 	}
@@ -207,7 +220,11 @@ func (g Generation) Commit(files wal.Files) error {
 		func() error { return files.SyncDir(filepath.Dir(g.Dir)) },
 	}
 	for _, step := range steps {
-		if err := step(); err != nil {
+		err := g.CheckDir()
+		if err == nil {
+			err = step()
+		}
+		if err != nil {
 			return fmt.Errorf("making generation %d the one in use: %w", g.Number, err)
 		}
 	}
@@ -264,7 +281,7 @@ func DuplicateNamed(from, to string, id model.DatabaseID) error {
 	if err != nil && !model.Damaged(err) {
 		return err
 	}
-	if err := RemoveTree(old.Next().Path()); err != nil {
+	if err := old.Next().Remove(); err != nil {
 		return err
 	}
 	return old.Next().copyFrom(source)
@@ -286,7 +303,7 @@ func (g Generation) copyFrom(source Generation) error {
 		err = copyUpload(source.Upload(), g.Upload())
 	}
 	if err != nil {
-		return errors.Join(err, os.RemoveAll(g.Path()), os.RemoveAll(g.Upload().Path()))
+		return errors.Join(err, g.Remove(), g.Upload().Remove())
 	}
 	return g.Commit(wal.OS())
 }

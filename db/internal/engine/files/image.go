@@ -139,6 +139,9 @@ func readImage(image io.ReaderAt, size int64) (*SetPosition, []imagePart, error)
 // that file, creates the family, and returns its position. It works from the end and truncates the image, so it needs
 // little further space.
 func (g Generation) Unpack(size int64) (_ *SetPosition, err error) {
+	if err := g.CheckDir(); err != nil {
+		return nil, err
+	}
 	image, err := os.OpenFile(g.File(), os.O_RDWR, 0)
 	if err != nil {
 		return nil, err

@@ -46,7 +46,8 @@ func (f Named) ChangesDir(id model.DatabaseID) string {
 
 // First returns the first generation of a named database.
 func (f Named) First(id model.DatabaseID) Generation {
-	return Generation{Dir: filepath.Join(f.dir(), nameOf(id)), Number: firstNumber, Version: f.root.Version}
+	dir := filepath.Join(f.dir(), nameOf(id))
+	return Generation{Dir: dir, Number: firstNumber, Version: f.root.Version, Guard: f.root.Guard}
 }
 
 // Find returns the current generation of a database, which may be default. A missing file is damage, never an empty
@@ -57,8 +58,10 @@ func (f Named) Find(id model.DatabaseID) (Generation, error) {
 		dir = f.root.Dir
 	}
 	g, isNew, err := FindGeneration(dir)
-	g.Number, g.Version = max(g.Number, firstNumber), f.root.Version
-	switch {
+	g.Number, g.Version, g.Guard = max(g.Number, firstNumber), f.root.Version, f.root.Guard
+	switch other := g.CheckDir(); {
+	case other != nil: // what another directory lacks is no damage
+		return g, other
 	case err == nil && isNew, errors.Is(err, fs.ErrNotExist):
 		return g, model.Damagef("the database in %s is missing", dir)
 	case err != nil && !errors.As(err, new(*fs.PathError)):
@@ -71,7 +74,10 @@ func (f Named) Find(id model.DatabaseID) (Generation, error) {
 
 // Begin creates the empty directory of the family.
 func (f Named) Begin() error {
-	if err := errors.Join(RemoveTree(f.dir()), os.MkdirAll(f.dir(), directoryPerm)); err != nil {
+	if err := f.root.removeTree(f.dir()); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(f.dir(), directoryPerm); err != nil {
 		return err
 	}
 	return errors.Join(wal.OS().SyncDir(f.Top()), wal.OS().SyncDir(f.root.Dir))
@@ -79,50 +85,54 @@ func (f Named) Begin() error {
 
 // Remove deletes the files of a database.
 func (f Named) Remove(id model.DatabaseID) error {
-	return errors.Join(RemoveTree(f.First(id).Dir), RemoveTree(f.ChangesDir(id)))
+	return errors.Join(f.First(id).RemoveAll(), f.root.removeTree(f.ChangesDir(id)))
 }
 
 // RemoveOthers deletes other families, and the files of databases that are not in a position. Without a position it
-// deletes all.
+// deletes all. At a start, SetAsideUnknown must precede it.
 func (f Named) RemoveOthers(l *SetPosition) error {
 	if l == nil {
-		return RemoveTree(f.Top())
+		return f.root.removeTree(f.Top())
 	}
 	isListed := func(id model.DatabaseID) bool {
 		_, has := l.Chains[id]
 		return has
 	}
 	return errors.Join(
-		removeNumbered(f.Top(), func(family uint64) bool { return family == uint64(f.root.Family) }),
-		removeNumbered(f.dir(), isListed),
+		f.removeNumbered(f.Top(), func(family uint64) bool { return family == uint64(f.root.Family) }),
+		f.removeNumbered(f.dir(), func(id uint64) bool { return isListed(model.DatabaseID(id)) }),
 		f.RemoveChanges(isListed),
 	)
 }
 
 // RemoveChanges deletes the recorded changes of the databases that keep does not accept.
 func (f Named) RemoveChanges(keep func(model.DatabaseID) bool) error {
-	return removeNumbered(filepath.Join(f.Top(), ChangesName), keep)
+	dir := filepath.Join(f.Top(), ChangesName)
+	return f.removeNumbered(dir, func(id uint64) bool { return keep(model.DatabaseID(id)) })
 }
 
 // removeNumbered deletes the entries of a directory whose names are numbers that keep does not accept.
-func removeNumbered[N ~uint64](dir string, keep func(N) bool) error {
+func (f Named) removeNumbered(dir string, keep func(uint64) bool) error {
+	return eachNumbered(dir, func(number uint64, path string) error {
+		if keep(number) {
+			return nil
+		}
+		return f.root.removeTree(path)
+	})
+}
+
+// eachNumbered calls visit with the entries of a directory whose names are numbers, also after an error.
+func eachNumbered(dir string, visit func(number uint64, path string) error) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	for _, entry := range entries {
-		if number, other := strconv.ParseUint(entry.Name(), 10, 64); other == nil && !keep(N(number)) {
-			err = errors.Join(err, RemoveTree(filepath.Join(dir, entry.Name())))
+		if number, other := strconv.ParseUint(entry.Name(), 10, 64); other == nil {
+			err = errors.Join(err, visit(number, filepath.Join(dir, entry.Name())))
 		}
 	}
 	return err
-}
-
-func RemoveTree(dir string) error {
-	if err := os.RemoveAll(dir); err != nil {
-		return fmt.Errorf("removing %s, which is not in use: %w", dir, err)
-	}
-	return nil
 }
 
 // eachStored calls visit with each named database of a directory that is not open.
@@ -165,7 +175,7 @@ func (g *Generation) copyFamily(source Generation) error {
 		err = target.WritePosition(wal.OS(), l)
 	}
 	if err != nil {
-		return errors.Join(err, RemoveTree(target.dir()))
+		return errors.Join(err, g.removeTree(target.dir()))
 	}
 	return nil
 }

@@ -266,6 +266,9 @@ func (f Named) WritePosition(files wal.Files, p *SetPosition) error {
 	if err != nil {
 		return err
 	}
+	if err := f.root.CheckDir(); err != nil {
+		return err
+	}
 	if err := durable.Replace(files, f.PositionFile(), b); err != nil {
 		return err
 	}

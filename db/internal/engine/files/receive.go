@@ -14,7 +14,7 @@ type mover interface{ MoveTo(path string) error }
 
 // Receive makes the content of a snapshot the file of the generation.
 func (g Generation) Receive(size int64, content io.ReaderAt) error {
-	if err := os.RemoveAll(g.Path()); err != nil {
+	if err := g.Remove(); err != nil {
 		return err
 	}
 	if err := g.Begin(); err != nil {
@@ -41,5 +41,5 @@ func writeContent(path string, size int64, content io.ReaderAt) error {
 // AbandonSnapshot removes the generation of a snapshot that cannot be installed, and returns the error.
 func (g Generation) AbandonSnapshot(meta raft.SnapshotMeta, why error) error {
 	return errors.Join(fmt.Errorf("installing a snapshot of %v: %w",
-		meta.Applied, why), os.RemoveAll(g.Path()), os.RemoveAll(g.Upload().Path()))
+		meta.Applied, why), g.Remove(), g.Upload().Remove())
 }

@@ -21,6 +21,9 @@ const divergedName = "diverged"
 
 // MarkDiverged durably makes a generation of a named database count as damaged, see Named.Find.
 func (g Generation) MarkDiverged(why string) error {
+	if err := g.CheckDir(); err != nil {
+		return err
+	}
 	if err := durable.Replace(wal.OS(), filepath.Join(g.Path(), divergedName), []byte(why)); err != nil {
 		return err
 	}
@@ -73,6 +76,9 @@ const maxLaterKept = 2
 // Keep gives the files of a generation a second name in a directory, which takes no space and needs no readable page.
 // The first one is NAME.sqlite, and later ones are NAME.2.sqlite and so on.
 func (g Generation) Keep(dir, name string) (path string, _ error) {
+	if err := g.CheckDir(); err != nil {
+		return "", err
+	}
 	if err := os.MkdirAll(dir, directoryPerm); err != nil {
 		return "", err
 	}

@@ -18,7 +18,7 @@ func TestKeep(t *testing.T) {
 			os.WriteFile(g.File(), content, 0o600), os.WriteFile(g.File()+"-wal", content, 0o600))
 		_, first := g.Keep(dir, "7")
 		_, again := g.Keep(dir, "7")
-		if err := errors.Join(err, first, again, RemoveTree(g.Path())); err != nil {
+		if err := errors.Join(err, first, again, g.Remove()); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -85,7 +85,8 @@ func (s *Scratch) link(path string) (name string, isLinked bool) {
 	name = filepath.Join(s.disk.SnapshotDir, fmt.Sprintf(scratchName, fmt.Sprint("link-", linkNumber.Add(1))))
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.err != nil || runtime.GOOS == "windows" { // which cannot remove a link to an open file
+	// Windows cannot remove a link to an open file.
+	if s.err != nil || check(s.disk.Guard) != nil || runtime.GOOS == "windows" {
 		return name, false
 	}
 	if os.MkdirAll(s.disk.SnapshotDir, directoryPerm) != nil || os.Link(path, name) != nil {
@@ -158,6 +159,9 @@ func (s *Scratch) grow(bytes int64) (offset int64, _ *os.File, _ error) {
 }
 
 func (s *Scratch) create() (*os.File, error) {
+	if err := check(s.disk.Guard); err != nil {
+		return nil, err
+	}
 	if err := os.MkdirAll(s.disk.SnapshotDir, directoryPerm); err != nil {
 		return nil, err
 	}

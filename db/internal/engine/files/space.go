@@ -49,6 +49,8 @@ type Disk struct {
 	FreeSpace func(dir string) (int64, error)
 	// Yield is Keeper.Yield, or nil.
 	Yield func(bytes int64) bool
+	// Guard is asked before files are created. It may be nil.
+	Guard Guard
 
 	promises promises
 	// claiming is held while a copy claims its space.
@@ -85,7 +87,12 @@ func (d *Disk) checkRoomIn(dir, what string, bytes int64) error {
 func (d *Disk) TempDir() string { return filepath.Join(d.Dir, "tmp") }
 
 // CreateTemp creates a temporary file, which the caller removes.
-func (d *Disk) CreateTemp() (*os.File, error) { return os.CreateTemp(d.TempDir(), "spool-*") }
+func (d *Disk) CreateTemp() (*os.File, error) {
+	if err := check(d.Guard); err != nil {
+		return nil, err
+	}
+	return os.CreateTemp(d.TempDir(), "spool-*")
+}
 
 // EmptyTempDir creates the directory of temporary files and removes files of an earlier process.
 func (d *Disk) EmptyTempDir() error {

@@ -33,6 +33,9 @@ func (g Generation) WritePart(files wal.Files, offset int64, content []byte) err
 // returns their number. The header of the database contains its number of pages
 // (sqlite.org/fileformat2.html#in_header_database_size).
 func SplitUpload(g Generation, size int64) (uploaded int64, err error) {
+	if err := g.CheckDir(); err != nil {
+		return 0, err
+	}
 	file, err := os.OpenFile(g.File(), os.O_RDWR, 0)
 	if err != nil {
 		return 0, err
