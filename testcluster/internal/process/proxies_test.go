@@ -33,7 +33,10 @@ const proxyName = "db.example.net"
 
 // TestProxies runs the configurations in deploy/proxy with the real programs.
 func TestProxies(t *testing.T) {
-	for name, start := range map[string]func(*proxied){"haproxy": (*proxied).haproxy, "nginx": (*proxied).nginx} {
+	for name, start := range map[string]func(*proxied){
+		"haproxy": (*proxied).haproxy,
+		"nginx":   func(p *proxied) { p.nginx() },
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			p := newProxied(t)
@@ -48,6 +51,23 @@ func TestProxies(t *testing.T) {
 			p.survive("killed", (*Process).Kill).Start()
 			p.survive("frozen", func(n *Process) { harness.Must(t, n.command.Process.Signal(syscall.SIGSTOP)) })
 		})
+	}
+}
+
+// TestProxiesSlowWrites proves that nginx still uses the nodes after a write has timed out at each of them.
+func TestProxiesSlowWrites(t *testing.T) {
+	t.Parallel()
+	p := newProxied(t)
+	p.nginx("proxy_read_timeout 35s", "proxy_read_timeout 2s")
+	const endless = `["create table t as with recursive c(x) as (select 1 union all select x + 1 from c)` +
+		` select max(x) from c"]`
+	for range p.nodes {
+		if status := p.status("/db/execute?timeout=5m", endless); status != http.StatusGatewayTimeout {
+			t.Fatalf("an endless write has status %d", status)
+		}
+	}
+	for range p.nodes {
+		p.expect(p.read("/db/query?level=none", `["select count(*) from city"]`), "[[0]]")
 	}
 }
 
@@ -118,16 +138,20 @@ func (p *proxied) shipped(name string, pairs ...string) string {
 }
 
 func (p *proxied) haproxy() {
-	config := p.shipped("haproxy.cfg", "bind :443", "bind "+p.address, "user haproxy", "", "group haproxy", "")
-	p.run("haproxy", "-db", "-f", p.write("haproxy.cfg", config))
+	p.run("haproxy", "-db", "-f", p.write("haproxy.cfg", p.haproxyConfig()))
 }
 
-func (p *proxied) nginx() {
+func (p *proxied) haproxyConfig() string {
+	return p.shipped("haproxy.cfg", "bind :443", "bind "+p.address, "user haproxy", "", "group haproxy", "")
+}
+
+// nginx starts nginx, with pairs of texts replaced in its configuration.
+func (p *proxied) nginx(pairs ...string) {
 	config := "daemon off; master_process off; pid nginx.pid; error_log stderr; events {} http { access_log off;\n"
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
 		config += kind + "_temp_path temp;\n"
 	}
-	config += p.shipped("nginx.conf", "listen 443", "listen "+p.address) + "}"
+	config += p.shipped("nginx.conf", append(pairs, "listen 443", "listen "+p.address)...) + "}"
 	p.run("nginx", "-e", "stderr", "-p", p.dir, "-c", p.write("nginx.conf", config))
 }
 
@@ -153,8 +177,8 @@ func (p *proxied) run(program string, args ...string) {
 	})
 }
 
-// open sends a request, which is a POST if it has a body, and returns the body of its successful answer.
-func (p *proxied) open(path, body string) io.ReadCloser {
+// send sends a request, which is a POST if it has a body.
+func (p *proxied) send(path, body string) *http.Response {
 	p.t.Helper()
 	r, err := http.NewRequest(http.MethodGet, "https://"+p.address+path, strings.NewReader(body))
 	harness.Must(p.t, err)
@@ -166,6 +190,20 @@ func (p *proxied) open(path, body string) io.ReadCloser {
 	r.Header.Set("Authorization", "Bearer "+p.token)
 	answer, err := p.client.Do(r)
 	harness.Must(p.t, err)
+	return answer
+}
+
+func (p *proxied) status(path, body string) int {
+	p.t.Helper()
+	answer := p.send(path, body)
+	harness.Must(p.t, answer.Body.Close())
+	return answer.StatusCode
+}
+
+// open sends a request, and returns the body of its successful answer.
+func (p *proxied) open(path, body string) io.ReadCloser {
+	p.t.Helper()
+	answer := p.send(path, body)
 	if answer.StatusCode != http.StatusOK {
 		text, err := io.ReadAll(answer.Body)
 		p.t.Fatalf("%.60s: %s: %s, %v", path, answer.Status, text, err)
