@@ -150,8 +150,8 @@ drills: SEED ?= 1
 drills: pick ## Run the tests on real processes that make test skips, with SEED
 	@$(call suite,long,-timeout 30m,$(PROCESS),-seed $(SEED))
 
-orchestrator: build ## Act as Kubernetes for the shipped manifest and its guide (needs user namespaces of Linux)
-	cd deploy/check && $(GO) test -vet=off -count=1 -run '^TestOrchestrator$$' -v .
+kubernetes: build ## Run the manifest and its guide with the API server and the controllers of Kubernetes (needs .ci/install kubernetes)
+	@PATH="$(CURDIR)/bin/kubernetes/bin:$$PATH" $(GO) test -C deploy/check -vet=off -count=1 -timeout 20m -run '^TestKubernetes$$' -v .
 
 # SQLite and its C library are not instrumented: the detector cannot see their heap, and they would take minutes to compile.
 # SQLite's driver is instrumented, or the linker may keep its copy of sync.Map, whose synchronization the detector would not see.
@@ -362,5 +362,17 @@ package: ## Build an archive for this platform in bin/package, and on Linux a De
 		--target $(PACKAGE)/rsqld_$(VERSION)_$(ARCH).deb >/dev/null
 	@rm -r $(PACKAGE)/files; ls $(PACKAGE)/*
 
-packages: build ## Install and start what `make release` has built (needs Linux, root, and the programs that docs/contributing/testing.md names)
-	@cd deploy/check && $(GO) vet . && $(GO) test -count=1 -timeout 600s -v . | $(call show,^ *(--- |FAIL|ok|panic|[a-z_]*_test.go))
+# TestDebian upgrades from the package of release 0.4.0, as its own Makefile builds it.
+RELEASED_PACKAGE := bin/rsqld_0.4.0.deb
+$(RELEASED_PACKAGE):
+	@rm -rf $@.source; mkdir -p $@.source
+	@git archive -o $@.source/tar e8b2c897ed619ff8df95ab39688aac941b53b5d9 && tar -xf $@.source/tar -C $@.source
+	@$(MAKE) -C $@.source package
+	@mv $@.source/bin/package/*.deb $@; rm -r $@.source
+
+debian: package $(RELEASED_PACKAGE) ## Run the Debian package under systemd in a new root (needs .ci/install debian, and root or SUDO=sudo)
+	@$(GO) test -C deploy/check -vet=off -count=1 -timeout 20m $(if $(SUDO),-exec '$(SUDO)') -run '^TestDebian$$' -v . \
+		-packages "$(CURDIR)/$(PACKAGE)"
+
+packages: $(RELEASED_PACKAGE) ## Install and start what `make release` has built (needs Linux, root, and the programs that docs/contributing/testing.md names)
+	@cd deploy/check && $(GO) vet . && $(GO) test -count=1 -timeout 600s -skip '^TestKubernetes$$' -v . | $(call show,^ *(--- |FAIL|ok|panic|[a-z_]*_test.go))

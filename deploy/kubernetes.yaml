@@ -7,7 +7,7 @@
 #
 # Programs in this namespace connect to rsqld-0.rsqld:4001,rsqld-1.rsqld:4001,rsqld-2.rsqld:4001, or with HTTPS to
 # rsqld-http:4001. Programs in other namespaces add the namespace to each name: rsqld-0.rsqld.NAMESPACE:4001.
-# Read docs/kubernetes.md before you scale down.
+# Read docs/kubernetes.md before you upgrade or scale down. A change of this file restarts no pod.
 apiVersion: v1
 kind: Service
 metadata:
@@ -48,8 +48,10 @@ metadata:
 spec:
   serviceName: rsqld
   replicas: 3
-  minReadySeconds: 35 # DNS may give clients the address of the former pod for 30 s
   podManagementPolicy: Parallel # no node is ready before the cluster exists
+  updateStrategy:
+    type: OnDelete # a rolling update ignores the budget, and stops a pod while another one is not ready
+    rollingUpdate: null # or Kubernetes refuses to change the type of an existing set
   selector:
     matchLabels: {app: rsqld}
   template:

@@ -20,9 +20,15 @@ const release = "../../bin/release"
 // released returns the only file of the release that matches a pattern.
 func released(t *testing.T, pattern string) string {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(release, pattern))
+	return built(t, release, pattern)
+}
+
+// built returns the only file of a directory that matches a pattern.
+func built(t *testing.T, dir, pattern string) string {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(dir, pattern))
 	if err != nil || len(files) != 1 {
-		t.Fatalf("%s contains %v (%v), want one file: run `make release` first", pattern, files, err)
+		t.Fatalf("%s in %s matches %v (%v), want one file: run `make release` first", pattern, dir, files, err)
 	}
 	return files[0]
 }
@@ -152,12 +158,11 @@ func startCluster(t *testing.T, file string, printed *regexp.Regexp, names []str
 	t.Helper()
 	var hosts strings.Builder
 	for i, name := range names {
-		fmt.Fprintf(&hosts, "127.0.77.%d %s\n", i+1, strings.Join(dnsNames(name), " "))
+		fmt.Fprintf(&hosts, "127.0.77.%d %s\n", i+1, name)
 	}
 	containers := make(map[string]*container)
 	for i, name := range names {
-		short, _, _ := strings.Cut(name, ".")
-		containers[short] = newContainer(t, fmt.Sprintf("127.0.77.%d", i+1), hosts.String(), env(name))
+		containers[name] = newContainer(t, fmt.Sprintf("127.0.77.%d", i+1), hosts.String(), env(name))
 	}
 	for _, c := range containers {
 		c.start()

@@ -1,84 +1,105 @@
 package check_test
 
 import (
+	"context"
+	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"runtime"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 )
 
-// debian is an archive of a new root of Debian with systemd, which is kept for the next test. It is not a directory, because
-// `make release` hashes all files of the clone.
-const debian = "../../bin/debian.tar"
+var packages = flag.String("packages", release, "the directory with the Debian package")
 
-// script runs as a service in the booted root. The secret is read as docs/install.md describes.
-const script = `set -ex
-systemctl show --property=UnitFileState,ActiveState rsqld
-systemd-analyze verify rsqld.service
-systemctl start rsqld                                       # without a configuration, it creates no cluster
-until systemctl is-failed --quiet rsqld; do sleep 0.1; done
-systemctl show --property=ExecMainStatus,NRestarts rsqld
-echo "RSQLD_JOIN=db1:4001
-RSQLD_JOIN_SECRET=` + secret + `" >>/etc/rsqld/rsqld.env
-systemctl enable --now rsqld
-set -a; . /etc/rsqld/rsqld.env; set +a
-until rsqld init db1:4001; do sleep 0.1; done               # the node may not listen yet
-export RSQLD_CRED=/var/lib/rsqld/admin.pem
-rsqld sql -c "create table city(name text); insert into city values('Lima')"
-systemctl restart rsqld
-until rsqld health; do sleep 0.1; done
-rsqld sql --format list -c "select name from city"
-stat --format='%U %a %n' /var/lib/rsqld /var/lib/rsqld/admin.pem /etc/rsqld/rsqld.env
-dpkg --remove rsqld
-! systemctl is-active rsqld
-test -e /var/lib/rsqld/node.json
-echo passed
-`
+const (
+	// suite is the release of Debian. Its systemd boots with both versions of control groups.
+	suite = "bookworm"
+	// debian is an archive of a new root of Debian with systemd, which is kept for the next test. It is not a
+	// directory, because `make release` hashes all files of the clone.
+	debian = "../../bin/debian-" + suite + ".tar"
+	// releasedPackage is built by the Makefile.
+	releasedPackage = "../../bin/rsqld_0.4.0.deb"
+)
 
-// service ends the container with the result of the script.
+// service runs a script after an ordinary boot, and ends the container.
 const service = `[Unit]
+Wants=multi-user.target
+After=multi-user.target
 SuccessAction=exit
 FailureAction=exit
 
 [Service]
 Type=oneshot
 ExecStart=/bin/sh /check.sh
-StandardOutput=file:/check.log
+ExecStopPost=/bin/sh -c 'journalctl --unit rsqld --lines 40 >/journal.log'
+StandardOutput=append:/check.log
 StandardError=inherit
 `
 
-// TestDebian proves that the Debian package can be installed in a new root, and that systemd then runs a node with the
-// restrictions of the unit.
+// TestDebian runs the scripts in testdata/debian in new roots of Debian, which systemd boots without a network.
 func TestDebian(t *testing.T) {
-	root := filepath.Join(t.TempDir(), "db1")
+	if os.Getuid() != 0 {
+		t.Fatal("booting a root of Debian needs root: run `make debian SUDO=sudo`")
+	}
+	need(t, "debian", "debootstrap", "systemd-nspawn")
 	if _, err := os.Stat(debian); err != nil {
-		run(t, "debootstrap", "--variant=minbase", "--include=systemd", "stable", root)
+		root := filepath.Join(t.TempDir(), "root")
+		run(t, "debootstrap", "--variant=minbase", "--include=systemd,dbus", suite, root)
 		run(t, "tar", "--create", "--file="+debian+".partial", "--directory="+root, ".")
-		run(t, "mv", debian+".partial", debian)
-	} else {
-		run(t, "mkdir", root)
-		run(t, "tar", "--extract", "--preserve-permissions", "--file="+debian, "--directory="+root)
+		must(t, os.Rename(debian+".partial", debian))
 	}
-	run(t, "cp", released(t, "rsqld_*_amd64.deb"), filepath.Join(root, "rsqld.deb"))
-	run(t, "chroot", root, "dpkg", "--install", "/rsqld.deb")
-	for name, content := range map[string]string{"check.sh": script, "etc/systemd/system/check.service": service, "etc/hosts": "127.0.0.1 db1\n", "etc/hostname": "db1\n"} {
-		if err := os.WriteFile(filepath.Join(root, name), []byte(content), 0o644); err != nil {
-			t.Fatal(err)
-		}
+	t.Run("install", func(t *testing.T) { boot(t, newRoot(t), "install.sh") })
+	t.Run("upgrade", func(t *testing.T) {
+		root := newRoot(t)
+		boot(t, root, "upgrade.sh")
+		boot(t, root, "unmounted.sh")
+	})
+}
+
+// newRoot returns a root of Debian with the files that the scripts need.
+func newRoot(t *testing.T) string {
+	root := filepath.Join(t.TempDir(), "db1")
+	must(t, os.Mkdir(root, 0o755))
+	run(t, "tar", "--extract", "--preserve-permissions", "--file="+debian, "--directory="+root)
+	permission := regexp.MustCompile("ReadWritePaths=[^`]+").FindString(read(t, "../../docs/archive.md"))
+	if permission == "" {
+		t.Fatal("docs/archive.md does not mention ReadWritePaths")
 	}
-	boot := exec.CommandContext(t.Context(), "systemd-nspawn", "--boot", "--register=no", "--keep-unit", "--private-network", "--resolv-conf=off",
-		"--directory="+root, "--", "--unit=check.service")
-	console, failed := boot.CombinedOutput()
-	log, err := os.ReadFile(filepath.Join(root, "check.log"))
-	if failed != nil || err != nil || !strings.HasSuffix(string(log), "\npassed\n") {
-		t.Fatalf("%v, %v\n%s\n%s", failed, err, log, console)
+	for name, content := range map[string]string{
+		"new.deb":                          read(t, built(t, *packages, "rsqld_*_"+runtime.GOARCH+".deb")),
+		"released.deb":                     read(t, releasedPackage),
+		"archive.conf":                     "[Service]\n" + permission + "\n",
+		"etc/systemd/system/check.service": service,
+		"etc/hosts":                        "127.0.0.1 localhost db1\n",
+		"etc/hostname":                     "db1\n",
+	} {
+		must(t, os.WriteFile(filepath.Join(root, name), []byte(content), 0o644))
 	}
-	for _, want := range []string{"UnitFileState=disabled", "NRestarts=0\nExecMainStatus=2", "\nLima\n", "rsqld 700 /var/lib/rsqld\n", "rsqld 600 /var/lib/rsqld/admin.pem\n",
-		"root 600 /etc/rsqld/rsqld.env\n"} {
-		if !strings.Contains(string(log), want) {
-			t.Errorf("the output lacks %q:\n%s", want, log)
-		}
+	return root
+}
+
+// boot boots a root, and fails the test unless a script runs to its end.
+func boot(t *testing.T, root, script string) {
+	t.Helper()
+	commands := read(t, "testdata/debian/common.sh") + read(t, "testdata/debian/"+script) + "echo passed\n"
+	for name, content := range map[string]string{"check.sh": commands, "check.log": "", "journal.log": ""} {
+		must(t, os.WriteFile(filepath.Join(root, name), []byte(content), 0o644))
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "systemd-nspawn", "--boot", "--register=no", "--keep-unit", "--private-network",
+		"--resolv-conf=off", "--link-journal=no", "--directory="+root, "--", "--unit=check.service")
+	// SIGKILL would leave the container running.
+	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, time.Minute
+	console, err := cmd.CombinedOutput()
+	if log := read(t, filepath.Join(root, "check.log")); err != nil || !strings.HasSuffix(log, "\npassed\n") {
+		t.Fatalf("%s: %v\n--- console\n%s\n--- journal\n%s\n--- script\n%s", script, err,
+			tail(string(console)), read(t, filepath.Join(root, "journal.log")), tail(log))
 	}
 }
 
