@@ -26,7 +26,9 @@ jobs:
           cache-dependency-path: "**/go.sum"
       - name: Allow user namespaces, for the tests of full disks
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      - run: sudo .ci/install proxies
+      - uses: mamba-org/setup-micromamba@v2 # .ci/install takes Kubernetes from conda-forge
+      - run: sudo .ci/install proxies debian
       - run: .ci/search
         env:
           SEED: ${{ inputs.seed }}
+          SUDO: sudo
