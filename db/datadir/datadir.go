@@ -208,7 +208,7 @@ func ReadNode(path string) (node Node, err error) {
 	return node, nil
 }
 
-// restoreName is the directory in which `rsqld archive restore --data` builds a node.
+// restoreName is the directory in which the restore of an archive builds a node.
 const restoreName = "restore.part"
 
 // clearIncomplete removes the files of a node whose creation was interrupted. A node creates its database after
@@ -216,8 +216,8 @@ const restoreName = "restore.part"
 func (d *Dir) clearIncomplete() error {
 	if _, err := os.Lstat(d.File(restoreName)); err == nil {
 		return fmt.Errorf("%s contains %s but no node.json, because a restore was interrupted: "+
-			"repeat `rsqld archive restore ADDRESS --data %[1]s`, or use an empty directory with --data",
-			d.Path, restoreName)
+			"repeat `rsqld archive restore ADDRESS --data %s`, or use an empty directory with --data",
+			d.Path, restoreName, d.Path)
 	}
 	parts := []string{"wal", "db", "tls", AdminFile, JoinToken}
 	databases, err := fs.Glob(os.DirFS(d.File("db")), "*/main.sqlite")

@@ -110,7 +110,12 @@ func TestArchiveRestoreChecksSpace(t *testing.T) {
 	// Only the entries show that it does not fit.
 	w, _ = restore(archiveOf(t, "archive snapshot", rowsIn("default", 8)), 4<<20)
 	w.output(t, 1)
-	mustContain(t, w.err.String(), "rsqld archive: the restore needs about 81 MiB")
+	// The figure includes the write-ahead log of the replay, whose size depends on its last checkpoint.
+	_, refusal, _ := strings.Cut(w.err.String(), "rsqld archive: ")
+	var need int
+	if _, err := fmt.Sscanf(refusal, "the restore needs about %d MiB", &need); err != nil || need < 81 || need > 81+9 {
+		t.Errorf("the refusal is %q: %v", refusal, err)
+	}
 }
 
 func TestArchiveRestoreIntoEmptyDirectory(t *testing.T) {

@@ -209,6 +209,9 @@ var fakeColumns = map[string][]driver.Column{
 	"status":   {{Name: "key"}, {Name: "value"}},
 	"may_stop": {{Name: "node"}, {Name: "refusal"}},
 	"survey":   {{Name: "survey"}},
+
+	"incident_list": {{Name: "incident"}},
+	"acknowledge":   {{Name: "incident"}},
 }
 
 func (f *fakeClient) Ping(context.Context) error {

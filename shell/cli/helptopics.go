@@ -59,6 +59,7 @@ var examples = map[string][]string{
 	"demote":     {"demote db3"},
 	"replace":    {"replace db3 db4"},
 	"remove":     {"remove db3"},
+	"incidents":  {"incidents", "incidents acknowledge 5c1e07aa"},
 	"transfer":   {"transfer db2"},
 	"set":        {"set cluster.leaders=db1,db2", "set databases.max_bytes=1GiB"},
 	"cancel":     {"cancel 3fa85f64"},

@@ -184,8 +184,8 @@ func printArchiveAdvice(w io.Writer, c *offline.Choice) error {
 		subject, address = "if the cluster has an archive, that", "ADDRESS"
 	}
 	_, err = fmt.Fprintf(w, "%s may have later writes, which a recovery abandons:\n"+
-		"if `rsqld archive list %s` shows entries after %d, use `rsqld archive restore %[2]s --data DIR` instead\n",
-		subject, repl.Visible(address), c.Last.Index)
+		"if `rsqld archive list %s` shows entries after %d, use `rsqld archive restore %s --data DIR` instead\n",
+		subject, repl.Visible(address), c.Last.Index, repl.Visible(address))
 	return err
 }
 

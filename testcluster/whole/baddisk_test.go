@@ -121,7 +121,7 @@ func (b *badDisk) awaitCopy() { b.awaitStatus(b.isSilent) }
 
 // gapWarnings concern earlier moments of the archive, and not its newest state. They are right if a leader fails before
 // it has archived its last entries, and the next one has got these in a snapshot.
-var gapWarnings = regexp.MustCompile(`.*(the archive lacks \d+ entries|or with a gap).*\n`)
+var gapWarnings = regexp.MustCompile(`.*(the archive lacks \d+ entries|the archive has a gap).*\n`)
 
 func (b *badDisk) awaitStatus(mayBeDisputed bool) {
 	b.Helper()
@@ -191,7 +191,7 @@ func (b *badDisk) revertAll() {
 	for _, n := range nodes {
 		n.Start()
 	}
-	b.model = earlier
+	b.model, b.hasReverted = earlier, true
 }
 
 // archiveDelay is the time in which the archive must follow a write or a healing.
@@ -272,6 +272,7 @@ func TestRemovalOfWrongCopyRepairsArchive(t *testing.T) {
 		b.control("transfer", "n1")
 		b.control("remove", "n2")
 		b.Node(2).Retire()
+		b.acknowledge(b.awaitIncidents("undecided_dispute"))
 		b.awaitWell()
 		time.Sleep(archiveDelay)
 		b.compareArchive(invoiceDatabases)

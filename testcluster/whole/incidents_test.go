@@ -55,7 +55,7 @@ func (c *Cluster) awaitIncidents(kinds ...string) (ids []string) {
 // acknowledge ends incidents at one node. Then no node may have any warning.
 func (c *Cluster) acknowledge(ids []string) {
 	c.Helper()
-	c.must(c.administer(c.anyNode(), func(client control.Client) error {
+	c.must(c.administer(c.Leader(), func(client control.Client) error {
 		_, err := client.Acknowledge(c.Context(), ids...)
 		return err
 	}))

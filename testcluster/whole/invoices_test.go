@@ -26,6 +26,8 @@ type invoices struct {
 	writes int
 	// blemished contains the databases that were spoiled on any node.
 	blemished []string
+	// hasReverted reports that all nodes have returned to older disks.
+	hasReverted bool
 }
 
 // account is the content of one database: the sums of the numbers of its writes.
@@ -215,10 +217,14 @@ func (v *invoices) rowsAt(n *Node, database string) (text string) {
 	return text
 }
 
-// faultsAt returns the warnings of a node, without the one that stays after a spoiled leader was healed.
+// faultsAt returns the warnings of a node, without the incidents of a spoiled leader and of older disks.
 func (v *invoices) faultsAt(n *Node) string {
 	healed := regexp.MustCompile(`.*had acknowledged writes to (` + strings.Join(v.blemished, "|") + `) with .*\n`)
-	return healed.ReplaceAllString(v.warningsAt(n), "")
+	text := healed.ReplaceAllString(v.warningsAt(n), "")
+	if v.hasReverted {
+		text = regexp.MustCompile(`.*the archive has writes that this cluster lacks.*\n`).ReplaceAllString(text, "")
+	}
+	return text
 }
 
 // awaitWell waits until the status has no warning, and then compares all databases with the model. Reads come last,
