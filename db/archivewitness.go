@@ -19,7 +19,7 @@ import (
 // archiveWitness implements archive.Witness: it turns what happens to the archive into incidents.
 type archiveWitness struct {
 	node *Node
-	// address is that of the store, as far as it tells.
+	// address contains the arguments that name the store in a command, as far as it tells them.
 	address string
 
 	mu sync.Mutex // guards the fields below

@@ -183,10 +183,10 @@ func readOwner(ctx context.Context, store Store) ([]byte, error) {
 	return nil, err
 }
 
-// String returns the address of the store, or "" if that does not tell it.
+// String returns how a command names the store, or "" if that does not tell its address.
 func (e *encrypted) String() string {
 	if named, is := e.store.(fmt.Stringer); is {
-		return named.String()
+		return named.String() + " --archive-key @FILE"
 	}
 	return ""
 }

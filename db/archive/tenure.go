@@ -94,7 +94,7 @@ func (t *tenure) enter(ctx context.Context) (*History, error) {
 		return nil, t.refuse(errClone)
 	}
 	if r == foreign && !isRival {
-		if err := t.reportAbandoned(ctx, h, newest.Writer, isOwnEpoch); err != nil {
+		if err := t.reportAbandoned(ctx, h); err != nil {
 			return nil, err
 		}
 	}
@@ -155,21 +155,6 @@ func (t *tenure) refuse(why error) error {
 	t.refusal, t.held = why, writer{}
 	t.update(func(s *Status) { s.writing, s.restorable = false, false })
 	return why
-}
-
-// reportAbandoned tells the Witness of a history that this node cannot continue. One from before a recovery may end
-// in the log of the survivor, and then nothing is lost.
-func (t *tenure) reportAbandoned(ctx context.Context, h *History, w *archivepb.Writer, isOwnEpoch bool) error {
-	if h.end() == 0 {
-		return nil
-	}
-	if !isOwnEpoch {
-		if r, err := t.relateHistory(ctx, h, w); err != nil || r != foreign {
-			return err
-		}
-	}
-	t.config.Witness.Abandoned(h.Epoch, h.end())
-	return nil
 }
 
 // succeed returns the empty history after one that this node cannot continue.

@@ -7,8 +7,6 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/memory"
@@ -18,25 +16,14 @@ import (
 // The runtime does not count the memory of SQLite, and fills its own limit with garbage. So that limit is what SQLite
 // leaves of --memory.
 
-var (
-	// memoryLimit is the --memory of the node that was opened last.
-	memoryLimit atomic.Int64
-	followOnce  sync.Once
-)
-
-// limitMemory returns the memory limit of a node, which is --memory or, if that is 0, the default. It adapts the limit
-// of the garbage collector until the process ends. If GOMEMLIMIT is set, it is not changed, and the default does not
-// exceed it.
+// limitMemory returns the memory limit of a node, which is --memory or, if that is 0, the default, and sets the limit of
+// the garbage collector. If GOMEMLIMIT is set, it is not changed, and the default does not exceed it.
 func limitMemory(limit int64) int64 {
 	if os.Getenv("GOMEMLIMIT") != "" {
 		return cmp.Or(limit, max(memory.Least, min(memory.Default(), debug.SetMemoryLimit(-1))))
 	}
 	limit = cmp.Or(limit, memory.Default())
-	memoryLimit.Store(limit)
 	debug.SetMemoryLimit(heapLimit(limit, 0))
-	if runtime.GOOS == "linux" {
-		followOnce.Do(func() { go followForeignMemory() })
-	}
 	return limit
 }
 
@@ -44,15 +31,22 @@ func limitMemory(limit int64) int64 {
 // is the least, because below its live objects the collector would only waste time.
 func heapLimit(limit, foreign int64) int64 { return min(max(limit/8*7-foreign, limit/4), limit/4*3) }
 
-// followForeignMemory measures each second what the runtime does not count, if the system tells it.
-func followForeignMemory() {
+// followForeignMemory adapts the limit of the garbage collector each second, until done is closed.
+func followForeignMemory(limit int64, done <-chan struct{}) {
+	if runtime.GOOS != "linux" || os.Getenv("GOMEMLIMIT") != "" {
+		return
+	}
 	own := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
 	for {
-		time.Sleep(transport.UntilNext(time.Second))
+		select {
+		case <-done:
+			return
+		case <-time.After(transport.UntilNext(time.Second)):
+		}
 		if private, isKnown := privateMemory(); isKnown {
 			metrics.Read(own)
 			foreign := private - int64(own[0].Value.Uint64()-own[1].Value.Uint64())
-			debug.SetMemoryLimit(heapLimit(memoryLimit.Load(), foreign))
+			debug.SetMemoryLimit(heapLimit(limit, foreign))
 		}
 	}
 }

@@ -96,6 +96,7 @@ func (e *Environment) printNextSteps(done offline.Recovered, dir, address string
 		fmt.Fprintf(e.Stdout, "%s is a new administrator's credential\n", done.Credential)
 	}
 	fmt.Fprintf(e.Stdout, "start it:       rsqld --data %s --listen %s\n", dir, address)
+	fmt.Fprintln(e.Stdout, "                with its other flags, such as --archive and --join-secret")
 	fmt.Fprintf(e.Stdout, "then add nodes: rsqld token, and rsqld --join %s with empty data directories\n", address)
 }
 
@@ -179,12 +180,13 @@ func printArchiveAdvice(w io.Writer, c *offline.Choice) error {
 	if err != nil {
 		return err
 	}
-	subject := "its archive " + repl.Visible(address)
+	subject := "its archive"
 	if address == "" {
 		subject, address = "if the cluster has an archive, that", "ADDRESS"
 	}
 	_, err = fmt.Fprintf(w, "%s may have later writes, which a recovery abandons:\n"+
-		"if `rsqld archive list %s` shows entries after %d, use `rsqld archive restore %s --data DIR` instead\n",
+		"if `rsqld archive list %s` shows entries after %d, `rsqld archive restore %s --data DIR` keeps them;\n"+
+		"otherwise `rsqld status` of the recovered cluster tells whether they were writes\n",
 		subject, repl.Visible(address), c.Last.Index, repl.Visible(address))
 	return err
 }

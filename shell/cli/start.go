@@ -60,7 +60,12 @@ func openNode(ctx context.Context, config db.Config) (node, error) {
 	tuneScheduler()
 	config.Memory = limitMemory(config.Memory)
 	tuneCollector()
-	return db.Open(ctx, config)
+	n, err := db.Open(ctx, config)
+	if err != nil {
+		return nil, err
+	}
+	go followForeignMemory(config.Memory, n.Done())
+	return n, nil
 }
 
 func startCommand() command {

@@ -196,6 +196,10 @@ func TestRecoveryAbandonsArchivedWrites(t *testing.T) {
 				survivor := c.Follower()
 				survivor.Stop()
 				c.archiveWrites(missed)
+				for _, n := range c.running() { // elections are no writes
+					c.Until("the transfer", func() error { return c.Admin().Control("transfer", n.db.Name()) })
+				}
+				time.Sleep(10 * time.Second)
 				for _, n := range c.running() {
 					n.Retire()
 				}

@@ -72,8 +72,12 @@ func (mg *Manager) succeed(ctx context.Context, status *raft.Status) (raft.ID, *
 		if !has || m.ID != mg.self.Node && !mg.isEligible(status, m) || mg.mayBeAlive(ctx, status, old.ID) {
 			continue
 		}
+		kind := incident.ReplacedDisk
+		if m.Learner {
+			kind = incident.ReplacedLearner
+		}
 		mg.incidents.Record(incident.Event{ // first, because this leader may not outlast the change
-			Kind: incident.ReplacedDisk, Key: fmt.Sprint(m.ID), Node: m.Name,
+			Kind: kind, Key: fmt.Sprint(m.ID), Node: m.Name,
 			Text:   fmt.Sprintf("has started with an empty disk, and has replaced node %d", old.ID),
 			Remedy: "if you have not replaced that disk, check that the data directory is on its volume",
 		})
