@@ -198,7 +198,8 @@ func (n *Node) assembleService() {
 		Disk: n.disk, Endpoint: n.endpoint, Journal: n.journal, Keyring: n.keyring, Life: n.life, Measured: n.measured,
 		Progress: n.progress, Replica: n.replica, Self: n.self, Sessions: n.sessions, Space: n.space, Tracer: n.tracer,
 		Stores: n.stores, Uploader: n.archive.Load, Verifier: n.verifier, Version: Version, Volume: n.volume, WAL: n.wal,
-		Judge: n.judge, Keeper: n.keeper, Members: n.members, Incidents: n.incidents, AcceptsGaps: n.witness.acceptsGaps,
+		Judge: n.judge, Keeper: n.keeper, Members: n.members, Incidents: n.incidents,
+		AcceptsGaps: n.witness.acceptsGaps,
 	})
 	n.admin = admin.New(admin.Config{
 		Access: n.access, Address: n.address, Clock: n.clock, Cluster: n.cluster, Databases: n.databases, Disk: n.disk,

@@ -31,7 +31,8 @@ func (n *Node) sizeLog(ctx context.Context) {
 			awayUntil = time.Now().Add(returnTime)
 		}
 		n.retention.Store(new(n.config.logPolicy.Sizes(disk.LogFacts{
-			Data: n.databases.Size(), Log: n.wal.Size(), Free: n.disk.Free(), IsMemberAway: time.Now().Before(awayUntil),
+			Data: n.databases.Size(), Log: n.wal.Size(), Free: n.disk.Free(),
+			IsMemberAway: time.Now().Before(awayUntil),
 		})))
 		if !task.Sleep(ctx, transport.UntilNext(disk.SpaceInterval)) {
 			return

@@ -24,8 +24,8 @@ func (n *Node) reportUnknown() error {
 		}
 		n.incidents.Record(incident.Event{
 			Kind: incident.UnknownDatabase, Key: fmt.Sprint(n.self.Node, " ", filepath.Base(u.Path)), Node: n.self.Name,
-			Text: fmt.Sprintf("%s has found a database that its other files do not explain, and has moved it to %s",
-				n.self.Name, u.Path),
+			Text: fmt.Sprintf("has found a database that its other files do not explain, and has moved it to %s",
+				u.Path),
 			Remedy: remedy,
 		})
 	}

@@ -10,8 +10,9 @@ import (
 	"github.com/rsqld/rsqld/raft"
 )
 
-// reportAbandoned tells the Witness if the newest write of a history is not in the log of this node. Elections and checks
-// after the last common entry are no loss. An unreadable span counts as a write, if the cluster has not reached it.
+// reportAbandoned tells the Witness if the newest write of a history is not in the log of this node. Elections and
+// checks after the last common entry are no loss. An unreadable span counts as a write, if the cluster has not reached
+// it.
 func (s *shared) reportAbandoned(ctx context.Context, h *History) error {
 	first, _ := h.run()
 	for _, span := range slices.Backward(h.after(max(first, 1) - 1)) {

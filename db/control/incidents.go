@@ -8,8 +8,8 @@ import (
 // Incident is a past event that an operator should know of, such as a replaced disk. All members keep the same list.
 type Incident struct {
 	ID string `json:"id"`
-	// Kind is replaced_disk, abandoned_writes, restarted_archive, archive_gap, healing, wrong_results, undecided_dispute or
-	// unknown_database. Later releases may add others.
+	// Kind is replaced_disk, abandoned_writes, restarted_archive, archive_gap, healing, wrong_results,
+	// undecided_dispute or unknown_database. Later releases may add others.
 	Kind string    `json:"kind"`
 	Time time.Time `json:"time"`
 	// Node is the name of the member that it concerns, or empty for the whole cluster.
@@ -30,7 +30,8 @@ type IncidentRow struct {
 	Incident Incident `column:"incident,json"`
 }
 
-// Incidents returns the incidents that are warnings and those of the last seven days, the oldest first. It needs no quorum.
+// Incidents returns the incidents that are warnings and those of the last seven days, the oldest first. It needs no
+// quorum.
 func (c Client) Incidents(ctx context.Context) ([]Incident, error) {
 	return c.incidents(ctx, "incident_list")
 }

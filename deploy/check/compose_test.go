@@ -39,8 +39,8 @@ func TestComposeOptions(t *testing.T) {
 	}
 }
 
-// TestCompose proves that the compose file contains only valid fields, and that its settings and the commands in its comment
-// result in a cluster.
+// TestCompose proves that the compose file contains only valid fields, and that its settings and the commands in its
+// comment result in a cluster.
 func TestCompose(t *testing.T) {
 	project := compose(t)
 	names := project.ServiceNames()

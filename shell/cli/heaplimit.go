@@ -16,8 +16,8 @@ import (
 // The runtime does not count the memory of SQLite, and fills its own limit with garbage. So that limit is what SQLite
 // leaves of --memory.
 
-// limitMemory returns the memory limit of a node, which is --memory or, if that is 0, the default, and sets the limit of
-// the garbage collector. If GOMEMLIMIT is set, it is not changed, and the default does not exceed it.
+// limitMemory returns the memory limit of a node, which is --memory or, if that is 0, the default, and sets the limit
+// of the garbage collector. If GOMEMLIMIT is set, it is not changed, and the default does not exceed it.
 func limitMemory(limit int64) int64 {
 	if os.Getenv("GOMEMLIMIT") != "" {
 		return cmp.Or(limit, max(memory.Least, min(memory.Default(), debug.SetMemoryLimit(-1))))

@@ -27,7 +27,7 @@ func incidentsCommand() command {
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {
 				if len(args) == 1 || len(args) > 0 && args[0] != "acknowledge" {
-					return usageError("usage: rsqld incidents, or rsqld incidents acknowledge ID…, with ids from the list")
+					return usageError("usage: rsqld incidents [acknowledge ID…], with ids from the list")
 				}
 				list := []control.Incident{}
 				err := e.atAnyNode(ctx, t.ofCluster(), func(ctx context.Context, c control.Client) (err error) {

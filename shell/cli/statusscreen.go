@@ -63,7 +63,8 @@ func describeArchive(s control.Survey) string {
 	case s.Archive != nil && (s.Archive.Error != "" || s.Archive.Missing > 0 && !s.Archive.Accepted):
 		return "see the warnings"
 	case s.Archive != nil && s.Archive.Missing > 0:
-		return fmt.Sprintf("has an acknowledged gap, and the later writes that are older than %v", wholeSeconds(s.Archive.Age))
+		return fmt.Sprintf("has an acknowledged gap, and the later writes that are older than %v",
+			wholeSeconds(s.Archive.Age))
 	case s.Archive != nil:
 		return fmt.Sprintf("has all writes that are older than %v", wholeSeconds(s.Archive.Age))
 	case leader < 0:

@@ -112,8 +112,8 @@ func TestIncidentsOutlastTheNodes(t *testing.T) {
 	})
 }
 
-// A successor that has copied wrong rows is not ready, so the next disk is not replaced. If it is all the same, the loss
-// of the right copy stays a warning.
+// A successor that has copied wrong rows is not ready, so the next disk is not replaced. If it is all the same, the
+// loss of the right copy stays a warning.
 func TestSuccessorAwaitsItsCheck(t *testing.T) {
 	t.Parallel()
 	for _, database := range invoiceDatabases[:2] {

@@ -135,7 +135,8 @@ func TestSlowHealingNeedsOneSnapshot(t *testing.T) {
 	t.Parallel()
 	withInvoices(t, "default", Options{}, func(v *invoices) {
 		v.Node(1).Exec("create table large as select randomblob(2000000)")
-		v.spoil(v.Node(3), "default", func(page []byte) { clear(page[cap(page)/2 : cap(page)-50_000]) }) // half the file
+		lostHalf := func(page []byte) { clear(page[cap(page)/2 : cap(page)-50_000]) } // the file follows the page
+		v.spoil(v.Node(3), "default", lostHalf)
 		v.control("transfer", "n1")
 		v.Network.Throttle(Between(1, 3), 80_000)
 		v.verify()

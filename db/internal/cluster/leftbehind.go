@@ -29,7 +29,8 @@ func (cl *Cluster) CheckLeftBehind(
 		}
 	}
 	return fmt.Errorf("this node was left behind when the cluster was recovered without it, as node %d at %s reports "+
-		"(if that is a drill or a mistake, stop that node and start this one again): %w", peer, address, replica.ErrRemoved)
+		"(if that is a drill or a mistake, stop that node and start this one again): %w",
+		peer, address, replica.ErrRemoved)
 }
 
 // staysLeaderless reports whether this node knows no leader from now until end.

@@ -34,8 +34,8 @@ type LogFacts struct {
 	IsMemberAway bool
 }
 
-// Sizes returns the sizes that apply now. Beyond Least, the log leaves room for a copy of the databases, and never makes
-// the disk short (IsShort).
+// Sizes returns the sizes that apply now. Beyond Least, the log leaves room for a copy of the databases, and never
+// makes the disk short (IsShort).
 func (p LogPolicy) Sizes(f LogFacts) LogSizes {
 	spare := f.Log + f.Free - f.Data - 3*p.Reserve
 	s := p.Least

@@ -290,8 +290,8 @@ func (hl *Healer) OfferSnapshot(peer raft.ID, index raft.Index) *fault.Error {
 		return fault.Busy(fmt.Sprintf("this node cannot execute entry %d either", doubt.Index))
 	}
 	if !hl.requests.served.CompareAndSwap(0, uint64(peer)) {
-		if hl.requests.served.Load() == uint64(peer) { // a refusal would make the peer ask another node for a second one
-			return nil
+		if hl.requests.served.Load() == uint64(peer) {
+			return nil // a refusal would make the peer ask another node for a second one
 		}
 		return fault.Busy("this node is sending another snapshot")
 	}

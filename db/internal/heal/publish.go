@@ -46,8 +46,8 @@ func (hl *Healer) noteUndecided(r ruling, d Decision) {
 	}
 	hl.incidents.Record(incident.Event{
 		Kind: incident.UndecidedDispute, Key: fmt.Sprint(d.Database, r.at),
-		Text: fmt.Sprintf("the copies of the database %s differed, and the other one was removed before a majority had "+
-			"decided, so all nodes may have wrong rows", in.Name),
+		Text: fmt.Sprintf("the copies of the database %s differed, and the other one was removed before a "+
+			"majority had decided, so all nodes may have wrong rows", in.Name),
 		Remedy: "compare the rows with the removed disk, or with a backup or the archive from before, " +
 			"and use `rsqld restore` if they are wrong",
 	})

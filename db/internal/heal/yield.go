@@ -38,8 +38,8 @@ func (k *Keeper) Yield(bytes int64) (hasFreed bool) {
 	return true
 }
 
-// needs reports whether a kept file may contain rows that exist nowhere else. That is so until a check has confirmed its
-// replacement, and for ever if clients have received its results or no majority has refuted it.
+// needs reports whether a kept file may contain rows that exist nowhere else. That is so until a check has confirmed
+// its replacement, and for ever if clients have received its results or no majority has refuted it.
 func (r *records) needs(kept string) bool {
 	return slices.ContainsFunc(r.Incidents, func(in Incident) bool {
 		o := r.Origins[in.Database]

@@ -34,7 +34,8 @@ func TestReplacedFilesYield(t *testing.T) {
 		}
 		yields := k.Yield(c.wanted)
 		_, missing := os.Stat(dir.File("old.sqlite"))
-		if kept := k.History.Incidents()[0].Kept; yields != c.yields || (missing != nil) != yields || (kept == "") != yields {
+		kept := k.History.Incidents()[0].Kept
+		if yields != c.yields || (missing != nil) != yields || (kept == "") != yields {
 			t.Errorf("%s: yields %t, the file: %v, recorded as %q", name, yields, missing, kept)
 		}
 	}

@@ -30,8 +30,8 @@ const (
 // Event is what a part of a node records.
 type Event struct {
 	Kind Kind
-	// Key tells the event from others of its kind, and is equal on all nodes. Events without a Key are one incident until
-	// that is acknowledged.
+	// Key tells the event from others of its kind, and is equal on all nodes. Events without a Key are one incident
+	// until that is acknowledged.
 	Key string
 	// Node, Text and Remedy are those of control.Incident. Time is the present by default.
 	Node, Text, Remedy string
@@ -47,8 +47,8 @@ type List struct {
 	changed, sharing chan struct{}
 
 	mu sync.Mutex // guards the fields below
-	// all is sorted by time. It is replaced and never modified. It keeps acknowledged incidents that are no longer listed,
-	// because a member that was away, or the archive, would report them again.
+	// all is sorted by time. It is replaced and never modified. It keeps acknowledged incidents that are no longer
+	// listed, because a member that was away, or the archive, would report them again.
 	all []control.Incident
 	// version counts the changes of all. isUnsaved reports that the file lacks one.
 	version   uint64
@@ -89,7 +89,8 @@ func (l *List) Record(e Event) (isAcknowledged bool) {
 		return !l.all[i].Acknowledged.IsZero()
 	}
 	if l.merge([]control.Incident{in}) && in.Check != "" {
-		l.log.Warn("recorded an incident", "id", in.ID, "kind", in.Kind, "name", in.Node, "text", in.Text, "remedy", in.Remedy)
+		l.log.Warn("recorded an incident",
+			"id", in.ID, "kind", in.Kind, "name", in.Node, "text", in.Text, "remedy", in.Remedy)
 	}
 	return false
 }
@@ -167,7 +168,8 @@ func (l *List) merge(other []control.Incident) bool {
 	return true
 }
 
-// save stores the list. A full disk is a likely time for incidents, so a failure is only logged, and the Courier tries again.
+// save stores the list. A full disk is a likely time for incidents, so a failure is only logged, and the Courier tries
+// again.
 func (l *List) save() {
 	text, err := json.MarshalIndent(l.all, "", "  ")
 	if err == nil {
