@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"regexp"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -100,5 +102,34 @@ func TestTransactionAtLaggingNode(t *testing.T) {
 		}
 		release()
 		c.must(client.Exec("commit"))
+	})
+}
+
+// A node whose disk is too small for the snapshot says so, and catches up when it has the space.
+func TestSmallDiskIsNamed(t *testing.T) {
+	var free atomic.Int64
+	free.Store(3 << 20)
+	configure := func(node int, config *db.Config) {
+		config.LogSegmentBytes, config.LogKeepBytes, config.Learner = 16<<10, 16<<10, node > 1
+		if node > 1 {
+			config.DiskSpace = func() (int64, int64, error) { return free.Load(), 4 << 20, nil }
+		}
+	}
+	Run(t, Options{Nodes: 1, Configure: configure}, func(c *Cluster) {
+		admin := c.Admin()
+		c.must(admin.Exec("create table large as select zeroblob(4000000)"))
+		for range 20 {
+			c.must(admin.Exec(largeWrite))
+		}
+		time.Sleep(time.Minute) // the log is compacted
+		c.AddNode().Start()
+		c.Until("the cause", func() error {
+			if text := c.warningsAt(c.Node(1)); !strings.Contains(text, "has no space for 4 MiB of a snapshot") {
+				return errors.New(text)
+			}
+			return nil
+		})
+		free.Store(1 << 30)
+		c.awaitNoWarning()
 	})
 }

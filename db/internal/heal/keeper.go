@@ -51,6 +51,8 @@ type Keeper struct {
 	received chan struct{}
 	// obstacles contains the error of the last attempt to repair a database, by its ID.
 	obstacles sync.Map
+	// lackOfRoom is the result of the last attempt to make room for a snapshot, or nil before the first.
+	lackOfRoom atomic.Pointer[error]
 }
 
 // NewKeeper returns the Keeper of a Set that has not applied anything yet. It starts no goroutine.
@@ -248,6 +250,14 @@ func (k *Keeper) Warnings() (found []control.Warning) {
 		})
 	}
 	return found
+}
+
+// LackOfRoom returns why this node has refused the last snapshot that was offered to it, or nil if it had the space.
+func (k *Keeper) LackOfRoom() error {
+	if err := k.lackOfRoom.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 // Obstacle returns why the last attempt to repair a damaged database has failed, or nil.

@@ -89,10 +89,11 @@ func (s *sink) Prepare(ctx context.Context) error {
 	if err := s.Recall(ctx); err != nil {
 		return err
 	}
-	if err := s.healer.makeRoom(ctx, s.Unwritten()); err != nil {
+	err := s.healer.makeRoom(ctx, s.Unwritten())
+	if s.healer.keeper.lackOfRoom.Store(new(err)); err != nil {
 		return err
 	}
-	err := s.healer.databases.Gather(ctx, s.Incoming)
+	err = s.healer.databases.Gather(ctx, s.Incoming)
 	if err != nil && ctx.Err() == nil {
 		s.healer.log.Warn("the complete snapshot must be transferred", "node", s.healer.self.Node, "peer", s.from, "err", err)
 		return nil

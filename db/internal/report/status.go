@@ -87,7 +87,7 @@ func (rp *Reporter) CheckReady(ctx context.Context, lag, wait time.Duration) *fa
 		return notReady("%v", err)
 	}
 	if err := rp.progress.CheckLag(ctx, lag, wait); err != nil {
-		return notReady("%v", err)
+		return notReady("%v", cmp.Or(rp.keeper.LackOfRoom(), err))
 	}
 	if err := rp.members.CheckSeated(); err != nil {
 		return notReady("%v", err)
