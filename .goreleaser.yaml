@@ -21,7 +21,7 @@ archives:
     files: [LICENSE, README.md, CHANGELOG.md, CONTRIBUTING.md, SECURITY.md, docs/*.md, docs/contributing/*.md, docs/images/*,
       docs/examples/client/main.go, docs/examples/embedded/main.go, docs/examples/notes/notes.go, docs/examples/pocketbase/*,
       docs/examples/kine/*,
-      deploy/*.yaml, deploy/monitoring/*, deploy/proxy/*, transport/wire/*.proto, db/engine/DESIGN.md, raft/wal/DESIGN.md, snapshot/DESIGN.md]
+      deploy/*.yaml, deploy/monitoring/*, deploy/proxy/*, transport/wire/*.proto, db/internal/engine/DESIGN.md, raft/wal/DESIGN.md, snapshot/DESIGN.md]
 
 # deploy/packages/nfpm.yaml describes the same package for `make package`.
 nfpms:
@@ -56,7 +56,7 @@ nfpms:
       - {src: "deploy/monitoring/*", dst: /usr/share/doc/rsqld/deploy/monitoring/, file_info: {mode: 0644}}
       - {src: "deploy/proxy/*", dst: /usr/share/doc/rsqld/deploy/proxy/, file_info: {mode: 0644}}
       - {src: "transport/wire/*.proto", dst: /usr/share/doc/rsqld/transport/wire/, file_info: {mode: 0644}}
-      - {src: "db/engine/DESIGN.md", dst: /usr/share/doc/rsqld/db/engine/DESIGN.md, file_info: {mode: 0644}}
+      - {src: "db/internal/engine/DESIGN.md", dst: /usr/share/doc/rsqld/db/internal/engine/DESIGN.md, file_info: {mode: 0644}}
       - {src: "raft/wal/DESIGN.md", dst: /usr/share/doc/rsqld/raft/wal/DESIGN.md, file_info: {mode: 0644}}
       - {src: "snapshot/DESIGN.md", dst: /usr/share/doc/rsqld/snapshot/DESIGN.md, file_info: {mode: 0644}}
 

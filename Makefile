@@ -62,7 +62,7 @@ test: lint unit ## Run the static checks and the short tests of all packages
 
 # Many tests wait for timeouts, so more of them run than there are processors. The longest packages begin first, so that none
 # runs alone at the end. Linking takes a sixth of the time, so bin/tests keeps the programs (1 GB). GOGC is that of a node.
-LONGEST := ./db $(PROCESS) ./testcluster/whole ./db/engine ./transport ./testcluster/internal/oracle ./testcluster ./db/sqlite
+LONGEST := ./db $(PROCESS) ./testcluster/whole ./db/internal/engine ./transport ./testcluster/internal/oracle ./testcluster ./db/sqlite
 # The last elements of these paths must differ, because they name the programs.
 TESTED = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PACKAGES))
 unit: export GOGC = 400
@@ -73,7 +73,7 @@ unit:
 	@$(GO) run $(GOTESTSUM) tool slowest --jsonfile bin/unit.json --num 10 | sed 's|^$(MODULE)/|  |'
 
 # Packages that start whole nodes or simulate, and the engine with its long comparisons, are left to `make test`.
-NOT_QUICK := /(db|db/archive|db/engine|db/httpapi(/hrana|/rqlite)?|nodetest|testcluster(/.*)?)$$
+NOT_QUICK := /(db|db/archive|db/internal/engine|db/httpapi(/hrana|/rqlite)?|nodetest|testcluster(/.*)?)$$
 quick: lint ## Like make test, without whole nodes, simulators and the engine
 	@$(GO) test -vet=off -short -p 4 -timeout 600s $$($(GO) list ./db/sqlite ./transport $(PACKAGES) | grep -vE '$(NOT_QUICK)')
 	@$(GO) test -vet=off -run '^TestFloors$$' ./testcluster
@@ -158,7 +158,7 @@ kubernetes: build ## Run the manifest and its guide with the API server and the 
 # With several processors, the timers of a testing/synctest bubble crash the detector (go.dev/issue/78156). It also finds races on one.
 RACE_FLAGS := -race -cpu 1 -gcflags=all=-d=checkptr=0 '-gcflags=modernc.org/...=-race=false -d=checkptr=0' \
 	-gcflags=modernc.org/sqlite=-d=checkptr=0
-CONCURRENT := ./testcluster/whole ./db ./db/engine ./testcluster ./transport/... ./db/httpapi/... ./db/archive/... ./db/driver/... \
+CONCURRENT := ./testcluster/whole ./db ./testcluster ./transport/... ./db/httpapi/... ./db/archive/... ./db/driver/... \
 	./db/internal/... ./db/changes ./db/memory ./db/watch ./raft/replica ./snapshot
 race race-fast: export CGO_ENABLED = 1
 race race-fast: export GOGC = 400
@@ -207,8 +207,8 @@ oracle: ## Compare three nodes with plain SQLite on SEEDS (300) random scripts, 
 equal: ENTRIES ?= 100000
 equal: SEED ?= 1
 equal: ## Apply logs of ENTRIES (100,000) random entries, as many plain ones and half as many transactions on four replicas, and compare
-	@mkdir -p bin; $(GO) test -c -o bin/engine.test ./db/engine
-	@logs=$$((($(ENTRIES) + 4999) / 5000)); cd db/engine; seq $(SEED) $$(($(SEED) + logs - 1)) | \
+	@mkdir -p bin; $(GO) test -c -o bin/engine.test ./db/internal/engine
+	@logs=$$((($(ENTRIES) + 4999) / 5000)); cd db/internal/engine; seq $(SEED) $$(($(SEED) + logs - 1)) | \
 		xargs -P $$((2 * $$(getconf _NPROCESSORS_ONLN))) -I{} ../../bin/engine.test -test.timeout 0 -test.v -seed {} -equal.entries $$(($(ENTRIES) / logs)) \
 		-test.run '^TestEqual(Random|WithoutSavepoints|Transactions|Databases)$$' >../../bin/equal.out 2>&1; status=$$?; \
 	awk '/ equal: seed=/ {logs++; split($$4, n, "="); entries += n[2]} /FAIL|panic|_test.go.*(replica|proves)/ {print substr($$0, 1, 1000)} \
@@ -350,7 +350,7 @@ PACKAGE := bin/package
 MANUAL := LICENSE *.md docs/*.md docs/contributing/*.md docs/images/* \
 	docs/examples/client/main.go docs/examples/embedded/main.go docs/examples/notes/notes.go \
 	docs/examples/kine/* docs/examples/pocketbase/* \
-	deploy/*.yaml deploy/monitoring/* deploy/proxy/* transport/wire/*.proto db/engine/DESIGN.md raft/wal/DESIGN.md snapshot/DESIGN.md
+	deploy/*.yaml deploy/monitoring/* deploy/proxy/* transport/wire/*.proto db/internal/engine/DESIGN.md raft/wal/DESIGN.md snapshot/DESIGN.md
 package: SYSTEM = $(shell $(GO) env GOOS)
 package: ARCH = $(shell $(GO) env GOARCH)
 package: ## Build an archive for this platform in bin/package, and on Linux a Debian package

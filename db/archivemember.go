@@ -6,9 +6,9 @@ import (
 
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/admin"
 	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/heal"
 	"github.com/rsqld/rsqld/db/internal/verify"
 	"github.com/rsqld/rsqld/raft"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 )
 
 // A reader of changes continues after a restart of its node without loss or repetition. If the node has lost its recorded

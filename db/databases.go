@@ -7,7 +7,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 )
 
 // ErrDatabaseExists is wrapped by the error of CreateDatabase if the cluster has a database with the name.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db"
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/testcluster/whole"
 )

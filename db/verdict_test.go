@@ -17,7 +17,7 @@ import (
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/offline"
 	"github.com/rsqld/rsqld/db/sqlite"

@@ -24,9 +24,9 @@ var localName = regexp.MustCompile(`^((os|os/\w+|io/fs|math/rand|math/rand/v2|cr
 
 // harmlessUses gives the reason why a function of replicated code may use a local name.
 var harmlessUses = map[string]string{
-	"db/engine/apply.go: asApplier uses time.Now":      "it ends a batch, and batches have no effect on results",
-	"db/engine/setapply.go: applyRun uses time.Now":    "it ends a batch, and batches have no effect on results",
-	"db/sqlite/random.go: start uses crypto/rand.Read": "the writer replaces this seed by that of each entry",
+	"db/internal/engine/apply.go: asApplier uses time.Now":   "it ends a batch, and batches have no effect on results",
+	"db/internal/engine/setapply.go: applyRun uses time.Now": "it ends a batch, and batches have no effect on results",
+	"db/sqlite/random.go: start uses crypto/rand.Read":       "the writer replaces this seed by that of each entry",
 
 	"db/sqlite/random.go: a declaration uses math/rand/v2.ChaCha8": "its numbers follow from its seed",
 
@@ -72,7 +72,7 @@ func replicatedFiles(t *testing.T) []string {
 	if err != nil {
 		t.Fatalf("listing imports: %v", err)
 	}
-	files := []string{"db/engine/apply.go", "db/engine/setapply.go", "db/engine/setnamed.go"}
+	files := []string{"db/internal/engine/apply.go", "db/internal/engine/setapply.go", "db/internal/engine/setnamed.go"}
 	for pkg := range strings.FieldsSeq(string(out)) {
 		dir, ours := strings.CutPrefix(pkg, module+"/")
 		if !ours || slices.Contains(notReplicated, dir) {

@@ -12,7 +12,7 @@ import (
 	"slices"
 
 	"github.com/rsqld/rsqld/db/archive/archivepb"
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/snapshot"
 )
 

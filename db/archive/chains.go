@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/rsqld/rsqld/db/archive/archivepb"
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 )
 
 // chains contains the hashes of the result chains of databases. The chain of the node shows whether a restore has other

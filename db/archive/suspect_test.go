@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/raft"
 )
 

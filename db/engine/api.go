@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/policy"
@@ -12,12 +13,39 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
+	"github.com/rsqld/rsqld/db/internal/size"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// This file keeps the names of this package whose definitions, with their full comments, are below db/internal/engine.
-
 type (
+	// Engine is one database on one node.
+	Engine = engine.Engine
+	// Set contains all databases of a node, and applies the one log to them.
+	Set = engine.Set
+	// Config contains the options of Open and OpenSet.
+	Config = engine.Config
+	// Log is the Raft log of a node.
+	Log = engine.Log
+	// Work describes a running call of Apply.
+	Work = engine.Work
+	// Delay describes the long entries of all databases since the start of the node.
+	Delay = engine.Delay
+	// Backup is a plain SQLite database with the content as of one applied index.
+	Backup = engine.Backup
+	// BackupStage is a stage of a backup.
+	BackupStage = engine.BackupStage
+	// BackupState is the progress of a backup.
+	BackupState = engine.BackupState
+	// Export has the content of a backup, but reads the pages of the database instead of a copy.
+	Export = engine.Export
+	// IncomingCopy is a file that receives the copy of a named database.
+	IncomingCopy = engine.IncomingCopy
+	// Verification is the outcome of a verification.
+	Verification = engine.Verification
+	// DoubtError is the error of Apply for an entry whose failure other nodes may or may not share.
+	DoubtError = engine.DoubtError
+	// OutageError is the error of all uses of a database with an outage.
+	OutageError = engine.OutageError
 	// Arguments are the arguments shared by the statements of a text.
 	Arguments = model.Arguments
 	// Chain is a running hash of all results since the first entry: H = mix(H, number, code, changes and last rowid of
@@ -98,54 +126,60 @@ type (
 
 // Errors for errors.Is.
 var (
-	ErrAbandoned       = model.ErrAbandoned
-	ErrAuthority       = model.ErrAuthority
-	ErrBackupDamaged   = files.ErrBackupDamaged
-	ErrBackupSpace     = files.ErrBackupSpace
-	ErrBootstrapped    = model.ErrBootstrapped
-	ErrClosed          = model.ErrClosed
-	ErrConflict        = txn.ErrConflict
-	ErrDatabaseExists  = model.ErrDatabaseExists
-	ErrHeavy           = model.ErrHeavy
-	ErrLingers         = read.ErrLingers
-	ErrMemberKey       = model.ErrMemberKey
-	ErrMemberName      = model.ErrMemberName
-	ErrMemberRemoved   = model.ErrMemberRemoved
-	ErrMemberUnknown   = model.ErrMemberUnknown
-	ErrNoDatabase      = model.ErrNoDatabase
-	ErrNoUpload        = model.ErrNoUpload
-	ErrNotBootstrapped = model.ErrNotBootstrapped
-	ErrNotRead         = model.ErrNotRead
-	ErrNotRestorable   = model.ErrNotRestorable
-	ErrNumberUsed      = system.ErrNumberUsed
-	ErrOvertaken       = txn.ErrOvertaken
-	ErrPinTimeout      = read.ErrPinTimeout
-	ErrReaderTimeout   = model.ErrReaderTimeout
-	ErrReadersBusy     = read.ErrReadersBusy
-	ErrResultGone      = system.ErrResultGone
-	ErrRotating        = model.ErrRotating
-	ErrSessionAhead    = system.ErrSessionAhead
-	ErrSessionExpired  = system.ErrSessionExpired
-	ErrSessionOrder    = system.ErrSessionOrder
-	ErrSeveral         = model.ErrSeveral
-	ErrStepDiffers     = model.ErrStepDiffers
-	ErrSwitched        = model.ErrSwitched
-	ErrTempSpace       = files.ErrTempSpace
-	ErrTokenExists     = model.ErrTokenExists
-	ErrTokenExpired    = model.ErrTokenExpired
-	ErrTokenLearner    = model.ErrTokenLearner
-	ErrTokenUnknown    = model.ErrTokenUnknown
-	ErrTokenUsed       = model.ErrTokenUsed
-	ErrTooManyTokens   = model.ErrTooManyTokens
-	ErrTransactionOpen = txn.ErrTransactionOpen
-	ErrTransactionOver = model.ErrTransactionOver
-	ErrTrialSpace      = files.ErrTrialSpace
-	ErrUpgrade         = model.ErrUpgrade
-	ErrUploading       = model.ErrUploading
-	ErrUserExists      = model.ErrUserExists
-	ErrUserUnknown     = model.ErrUserUnknown
-	ErrVacuum          = model.ErrVacuum
-	ErrVersion         = model.ErrVersion
+	ErrAbandoned            = model.ErrAbandoned
+	ErrAuthority            = model.ErrAuthority
+	ErrBackupDamaged        = files.ErrBackupDamaged
+	ErrBackupSpace          = files.ErrBackupSpace
+	ErrBootstrapped         = model.ErrBootstrapped
+	ErrClosed               = model.ErrClosed
+	ErrConflict             = txn.ErrConflict
+	ErrDatabaseExists       = model.ErrDatabaseExists
+	ErrHeavy                = model.ErrHeavy
+	ErrIncompatible         = engine.ErrIncompatible
+	ErrLingers              = read.ErrLingers
+	ErrMemberKey            = model.ErrMemberKey
+	ErrMemberName           = model.ErrMemberName
+	ErrMemberRemoved        = model.ErrMemberRemoved
+	ErrMemberUnknown        = model.ErrMemberUnknown
+	ErrNoDatabase           = model.ErrNoDatabase
+	ErrNoUpload             = model.ErrNoUpload
+	ErrNotBootstrapped      = model.ErrNotBootstrapped
+	ErrNotRead              = model.ErrNotRead
+	ErrNotRestorable        = model.ErrNotRestorable
+	ErrNumberUsed           = system.ErrNumberUsed
+	ErrOvertaken            = txn.ErrOvertaken
+	ErrPinTimeout           = read.ErrPinTimeout
+	ErrQuarantined          = engine.ErrQuarantined
+	ErrReaderTimeout        = model.ErrReaderTimeout
+	ErrReadersBusy          = read.ErrReadersBusy
+	ErrReplaying            = engine.ErrReplaying
+	ErrResultGone           = system.ErrResultGone
+	ErrRotating             = model.ErrRotating
+	ErrSessionAhead         = system.ErrSessionAhead
+	ErrSessionExpired       = system.ErrSessionExpired
+	ErrSessionOrder         = system.ErrSessionOrder
+	ErrSeveral              = model.ErrSeveral
+	ErrStepDiffers          = model.ErrStepDiffers
+	ErrSwitched             = model.ErrSwitched
+	ErrTempSpace            = files.ErrTempSpace
+	ErrTokenExists          = model.ErrTokenExists
+	ErrTokenExpired         = model.ErrTokenExpired
+	ErrTokenLearner         = model.ErrTokenLearner
+	ErrTokenUnknown         = model.ErrTokenUnknown
+	ErrTokenUsed            = model.ErrTokenUsed
+	ErrTooManyTokens        = model.ErrTooManyTokens
+	ErrTransactionOpen      = txn.ErrTransactionOpen
+	ErrTransactionOver      = model.ErrTransactionOver
+	ErrTrialSpace           = files.ErrTrialSpace
+	ErrTrialTimeout         = engine.ErrTrialTimeout
+	ErrUpgrade              = model.ErrUpgrade
+	ErrUploading            = model.ErrUploading
+	ErrUserExists           = model.ErrUserExists
+	ErrUserUnknown          = model.ErrUserUnknown
+	ErrVacuum               = model.ErrVacuum
+	ErrVerificationReplaced = engine.ErrVerificationReplaced
+	ErrVerificationUnknown  = engine.ErrVerificationUnknown
+	ErrVersion              = model.ErrVersion
 )
 
 // The names of the settings of the cluster. docs/reference.md describes them.
@@ -182,6 +216,8 @@ const (
 	RoleRead        = model.RoleRead
 	RoleWrite       = model.RoleWrite
 	RoleAdmin       = model.RoleAdmin
+	// LongEntryTime is the time after which the execution of entries counts as long.
+	LongEntryTime = engine.LongEntryTime
 	// MaxTokens is the maximum number of join tokens of a cluster.
 	MaxTokens = model.MaxTokens
 	// Empty is a text without a statement.
@@ -212,6 +248,35 @@ const (
 	// (sql.max_spool).
 	MaxSpoolBytes = read.MaxSpoolBytes
 )
+
+// The stages of a backup, in their order.
+const (
+	BackupCopying  = engine.BackupCopying
+	BackupCleaning = engine.BackupCleaning
+	BackupChecking = engine.BackupChecking
+	BackupReady    = engine.BackupReady
+)
+
+// Defaults of a Config.
+const (
+	DefaultMaxReaders    = engine.DefaultMaxReaders
+	DefaultReaderTimeout = engine.DefaultReaderTimeout
+	DefaultReserve       = engine.DefaultReserve
+	DefaultMaxOpen       = engine.DefaultMaxOpen
+	DefaultMaxTempBytes  = engine.DefaultMaxTempBytes
+)
+
+// Open creates or opens the database in a directory. The caller must close the Engine.
+func Open(config Config) (*Engine, error) { return engine.Open(config) }
+
+// OpenSet creates or opens the databases in a directory. The caller must close the Set.
+func OpenSet(config Config) (*Set, error) { return engine.OpenSet(config) }
+
+// ParseSize returns the bytes of a size as settings have it, such as 512MiB or 1.5GB. 1GB is the same as 1GiB.
+func ParseSize(text string) (int64, error) { return size.Parse(text) }
+
+// ParseSizeLimit is ParseSize for a positive size. It returns 0 for the word off.
+func ParseSizeLimit(text string) (int64, error) { return size.ParseLimit(text) }
 
 // NewArguments returns the arguments of a text. If a name occurs twice, the last value applies. A malformed row causes
 // an error when a statement takes arguments from it.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db"
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/httpapi"
+	"github.com/rsqld/rsqld/db/internal/engine"
 )
 
 // serveThree starts three voters with their API. The others reach the first one over HTTPS, and the rest over HTTP.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/datadir"
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/quorum"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/rsqld/rsqld/db/datadir"
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/raft/wal"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/transport/identity"
 )
 

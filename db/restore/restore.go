@@ -10,7 +10,7 @@ import (
 	"strconv"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 )
 
 // MaxPiece is the maximum size of a piece in bytes.

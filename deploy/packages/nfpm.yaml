@@ -32,6 +32,6 @@ contents:
   - {src: "deploy/monitoring/*", dst: /usr/share/doc/rsqld/deploy/monitoring/, file_info: {mode: 0644}}
   - {src: "deploy/proxy/*", dst: /usr/share/doc/rsqld/deploy/proxy/, file_info: {mode: 0644}}
   - {src: "transport/wire/*.proto", dst: /usr/share/doc/rsqld/transport/wire/, file_info: {mode: 0644}}
-  - {src: "db/engine/DESIGN.md", dst: /usr/share/doc/rsqld/db/engine/DESIGN.md, file_info: {mode: 0644}}
+  - {src: "db/internal/engine/DESIGN.md", dst: /usr/share/doc/rsqld/db/internal/engine/DESIGN.md, file_info: {mode: 0644}}
   - {src: "raft/wal/DESIGN.md", dst: /usr/share/doc/rsqld/raft/wal/DESIGN.md, file_info: {mode: 0644}}
   - {src: "snapshot/DESIGN.md", dst: /usr/share/doc/rsqld/snapshot/DESIGN.md, file_info: {mode: 0644}}

@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/httpapi/internal/stateless"
+	"github.com/rsqld/rsqld/db/internal/engine"
 )
 
 // checkLosses returns the refusal of a step that depends on a lost pragma, or the error of the check.

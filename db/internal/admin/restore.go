@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/session"
@@ -17,7 +17,7 @@ import (
 // A restore replaces the content of the session's database with that of a file. The log distributes the file:
 //
 //	client   prepares the file (db.PrepareRestore) and sends it in pieces (upload)
-//	leader   proposes each piece as an entry, which every replica writes to a file (package db/engine)
+//	leader   proposes each piece as an entry, which every replica writes to a file (package db/internal/engine)
 //	leader   checks its copy of the complete file, and proposes the entry that installs it (restore)
 //
 // The visible content does not change before the last entry.

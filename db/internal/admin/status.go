@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/control"
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/report"
 	"github.com/rsqld/rsqld/db/internal/rows"

@@ -3,7 +3,7 @@ package cluster
 import (
 	"slices"
 
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )

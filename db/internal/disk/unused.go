@@ -3,7 +3,7 @@ package disk
 import (
 	"math"
 
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 )
 
 // unusedPages remembers Engine.Unused of the databases whose files are open, because a busy one does not tell it.

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/rsqld/rsqld/db/datadir"
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 )
 
 // VolumeConfig contains what a Volume depends on.

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/raft"
 )
 

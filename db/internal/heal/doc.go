@@ -7,7 +7,7 @@
 // A [Repairer] does the same for each named database alone, from the log or with a copy of another node's file.
 //
 // [Decide] counts the votes on each database, from result chains or from a consistency check. A [Keeper] keeps each
-// file that a healing replaces, and the [History] records it. "Copies that differ" in db/engine/DESIGN.md has the
+// file that a healing replaces, and the [History] records it. "Copies that differ" in db/internal/engine/DESIGN.md has the
 // argument.
 //
 // A [Judge] asks the voters about an error that one node or all nodes may have, to decide whether this node is damaged

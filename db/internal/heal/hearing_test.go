@@ -3,7 +3,7 @@ package heal
 import (
 	"testing"
 
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/verdict"
 	"github.com/rsqld/rsqld/raft"

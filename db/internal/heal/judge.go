@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/verdict"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
@@ -46,7 +46,7 @@ type JudgeConfig struct {
 }
 
 // Judge asks the other nodes about an entry that this one cannot execute (engine.DoubtError). Either one of them has
-// executed it, and this node must heal, or the leader lets it fail. "Entries that fail" in db/engine/DESIGN.md has the
+// executed it, and this node must heal, or the leader lets it fail. "Entries that fail" in db/internal/engine/DESIGN.md has the
 // argument.
 type Judge struct {
 	JudgeConfig

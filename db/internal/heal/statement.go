@@ -3,7 +3,7 @@ package heal
 import (
 	"fmt"
 
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/rows"
 )
 

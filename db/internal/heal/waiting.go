@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/control"
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/survey"
 )
 

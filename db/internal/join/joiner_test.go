@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/transport/wire/joinpb"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/policy"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/transport/identity"

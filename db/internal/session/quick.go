@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/raft"

@@ -1,7 +1,7 @@
 package session
 
 import (
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 

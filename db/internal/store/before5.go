@@ -3,7 +3,7 @@ package store
 import (
 	"context"
 
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/fault"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 

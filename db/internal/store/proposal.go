@@ -8,8 +8,8 @@ import (
 
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/disk"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/usage"

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 )
 
 var errLong = errors.New("it was open for too long")

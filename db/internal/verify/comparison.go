@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/rsqld/rsqld/db/control"
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/heal"
 	"github.com/rsqld/rsqld/db/internal/survey"
 	"github.com/rsqld/rsqld/raft"

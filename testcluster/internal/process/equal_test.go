@@ -17,7 +17,7 @@ import (
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
-// corpus is a file of db/engine/testdata/equal: the log of a cluster as SQL text. See corpus_test.go in db/engine.
+// corpus is a file of db/internal/engine/testdata/equal: the log of a cluster as SQL text. See corpus_test.go in db/internal/engine.
 type corpus struct {
 	name     string
 	settings []string // --set
@@ -26,7 +26,7 @@ type corpus struct {
 
 func readCorpora(t *testing.T) (all []corpus) {
 	t.Helper()
-	paths, err := filepath.Glob("../../../db/engine/testdata/equal/*.sql")
+	paths, err := filepath.Glob("../../../db/internal/engine/testdata/equal/*.sql")
 	if err != nil || len(paths) == 0 {
 		t.Fatalf("no corpus: %v", err)
 	}

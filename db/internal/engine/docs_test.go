@@ -10,7 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
-const sqlManual, settingsManual = "../../docs/sql.md", "../../docs/reference.md"
+const sqlManual, settingsManual = "../../../docs/sql.md", "../../../docs/reference.md"
 
 // The manual's table of refused statements contains the exact error messages, and that of the settings contains each one with
 // its default. With -rewrite, the messages are updated.

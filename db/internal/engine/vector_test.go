@@ -233,7 +233,7 @@ func TestVectorIndexInCopies(t *testing.T) {
 // The examples of the manual return the rows in their last line.
 func TestVectorManual(t *testing.T) {
 	t.Parallel()
-	manual, err := os.ReadFile("../../docs/vectors.md")
+	manual, err := os.ReadFile("../../../docs/vectors.md")
 	if err != nil {
 		t.Fatal(err)
 	}
