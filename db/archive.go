@@ -9,6 +9,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/raft"
@@ -19,10 +20,10 @@ type archived struct{ *Node }
 
 func (a archived) Leading() bool { return a.replica.Status().Role == raft.Leader }
 
-func (a archived) Applied() (engine.Chain, time.Time) {
+func (a archived) Applied() (model.Chain, time.Time) {
 	applied, chain := a.databases.Applied(), a.databases.Chain()
 	if chain.Index < applied { // after a crash or damage; with the newer time, the archive would claim that nothing followed the chain's entry
-		chain = engine.Chain{Index: applied}
+		chain = model.Chain{Index: applied}
 	}
 	return chain, time.Unix(0, a.databases.LastTime()).UTC() // read after the chain, so it is not before it
 }
@@ -85,7 +86,7 @@ func (a archived) restoreKey() (authority, key []byte) {
 }
 
 // ArchiveProgram describes a program with the execution versions of Config.Versions for an archive.
-func ArchiveProgram(versions []engine.Version) archive.Program {
+func ArchiveProgram(versions []model.Version) archive.Program {
 	return archive.Program{Version: Version, Executions: versions}
 }
 

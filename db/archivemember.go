@@ -8,7 +8,7 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/admin"
 	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/heal"
 	"github.com/rsqld/rsqld/db/internal/verify"
 	"github.com/rsqld/rsqld/raft"
@@ -25,7 +25,7 @@ func (m archiveMember) Members() []raft.ID { return m.node.replica.Status().Conf
 func (m archiveMember) Term() raft.Term    { return m.node.databases.AppliedTerm() }
 func (m archiveMember) Generation() string { return m.node.databases.Generation() }
 
-func (m archiveMember) Chains() map[engine.DatabaseID]engine.Chain { return m.node.databases.Chains() }
+func (m archiveMember) Chains() map[model.DatabaseID]model.Chain { return m.node.databases.Chains() }
 
 // Compared ignores the check of a single node: it confirms nothing, and the archive may have the better copy.
 func (m archiveMember) Compared() raft.Index {

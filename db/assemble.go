@@ -10,7 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/admin"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/heal"
 	"github.com/rsqld/rsqld/db/internal/longwrite"
 	"github.com/rsqld/rsqld/db/internal/measure"
@@ -237,7 +237,7 @@ func (n *Node) followLeader(ctx context.Context) {
 // followMembers informs the transport and the clients when the members change, and checks for new authorities. It also
 // samples the reads, which then need no timer of their own.
 func (n *Node) followMembers(ctx context.Context) {
-	var authorities []engine.Authority
+	var authorities []system.Authority
 	n.cluster.Poll(ctx, func() bool {
 		n.peers.Update()
 		n.measured.SampleReads()

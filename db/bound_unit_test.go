@@ -9,7 +9,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -26,7 +26,7 @@ func TestBindingOfRelayedSession(t *testing.T) {
 	}
 	_, term, _ := leader.replica.Leader()
 	if failed := leader.stores.Change(t.Context(), term, &commandpb.Command{Body: &commandpb.Command_SetUser{SetUser: &commandpb.SetUser{
-		Action: commandpb.SetUser_ACTION_CREATE, User: &commandpb.User{Name: "ann", Role: engine.RoleAdmin, Database: engine.DefaultDatabase}}}}); failed != nil {
+		Action: commandpb.SetUser_ACTION_CREATE, User: &commandpb.User{Name: "ann", Role: model.RoleAdmin, Database: model.DefaultDatabase}}}}); failed != nil {
 		t.Fatal(failed)
 	}
 	for _, verb := range []string{"user", "database", "token", "sessions_here", "top_here", "watch", "trace", "reads"} {

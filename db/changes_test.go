@@ -10,7 +10,7 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
 // A reader of changes continues after a restart of its node without loss or repetition. If the node has lost its recorded
@@ -155,7 +155,7 @@ func TestChangesWithoutNameForRowid(t *testing.T) {
 		}
 	}
 	expect("[rowid__ ROWID oid _rowid_ Rowid_] [1 5 6 7 8]")
-	for range engine.NewestVersion - 5 {
+	for range model.NewestVersion - 5 {
 		mustControl(t, conn, "upgrade", "back")
 	}
 	expect("[rowid ROWID oid _rowid_ Rowid_] [2 5 6 7 8]")

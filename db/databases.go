@@ -7,11 +7,11 @@ import (
 
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
 // ErrDatabaseExists is wrapped by the error of CreateDatabase if the cluster has a database with the name.
-var ErrDatabaseExists = engine.ErrDatabaseExists
+var ErrDatabaseExists = model.ErrDatabaseExists
 
 // CreateDatabase adds an empty database to the cluster. ConnectorWith opens it, with the name as [driver.Config.Database].
 func (n *Node) CreateDatabase(ctx context.Context, name string) error {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/testcluster/whole"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -53,7 +53,7 @@ func TestCancelHeavy(t *testing.T) {
 // A transaction has no budget, and a statement in it can be cancelled.
 func TestCancelInTransaction(t *testing.T) {
 	dir := t.TempDir()
-	n := openWith(t, db.Config{Data: dir, Settings: map[string]string{engine.SettingLightRows: "10"}})
+	n := openWith(t, db.Config{Data: dir, Settings: map[string]string{model.SettingLightRows: "10"}})
 	conn, r := open(t, n, dir), greeted(t, n, dir)
 	mustRun(t, conn, "create table t(a)")
 	for _, sql := range []string{"begin", insertRows("1000"), "commit"} {
@@ -76,7 +76,7 @@ func TestCancelInTransaction(t *testing.T) {
 // INSERT OR FAIL keeps the rows before the failed one, also if they are so many that the leader tries the request first.
 func TestHeavyInsertOrFail(t *testing.T) {
 	dir := t.TempDir()
-	conn := open(t, openWith(t, db.Config{Data: dir, Settings: map[string]string{engine.SettingLightRows: "10"}}), dir)
+	conn := open(t, openWith(t, db.Config{Data: dir, Settings: map[string]string{model.SettingLightRows: "10"}}), dir)
 	for _, rows := range []int{5, 50} {
 		mustRun(t, conn, "drop table if exists t; create table t(a unique)")
 		sql := fmt.Sprintf("insert or fail into t with recursive n(i) as (select 1 union all select i + 1 from n) select min(i, %d) from n limit 100", rows)
@@ -88,7 +88,7 @@ func TestHeavyInsertOrFail(t *testing.T) {
 // The leader tries requests first that are probably heavy. This saves an entry that all nodes roll back.
 func TestHeavyIsExpected(t *testing.T) {
 	dir := t.TempDir()
-	n := openWith(t, db.Config{Data: dir, Settings: map[string]string{engine.SettingLightRows: "100"}})
+	n := openWith(t, db.Config{Data: dir, Settings: map[string]string{model.SettingLightRows: "100"}})
 	mustRun(t, open(t, n, dir), "create table t(a); create table large(a)")
 	mustRun(t, open(t, n, dir), "insert into large values(zeroblob(29000000)), (zeroblob(29000000)), (zeroblob(29000000))")
 	for _, test := range []struct {
@@ -137,7 +137,7 @@ func indexOf(t *testing.T, conn *driver.Conn, request driver.Request) (index uin
 // once.
 func TestHeavyIsTriedAgain(t *testing.T) {
 	dir := t.TempDir()
-	n := openWith(t, db.Config{Data: dir, Settings: map[string]string{engine.SettingLightRows: "10"}})
+	n := openWith(t, db.Config{Data: dir, Settings: map[string]string{model.SettingLightRows: "10"}})
 	conn := open(t, n, dir)
 	mustRun(t, conn, "create table t(a); create table done(i)")
 	const requests = 60
@@ -158,9 +158,9 @@ func TestHeavyIsTriedAgain(t *testing.T) {
 // The error of a heavy request names the limit that it exceeds, and the request changes nothing.
 func TestHeavyIsLimited(t *testing.T) {
 	dir := t.TempDir()
-	n := openWith(t, db.Config{Data: dir, Settings: map[string]string{engine.SettingMaxRows: "30000"}})
+	n := openWith(t, db.Config{Data: dir, Settings: map[string]string{model.SettingMaxRows: "30000"}})
 	conn := open(t, n, dir)
 	mustRun(t, conn, "create table t(a)")
-	expectError(t, conn, driver.Request{SQL: endlessInsert}, engine.SettingMaxRows)
+	expectError(t, conn, driver.Request{SQL: endlessInsert}, model.SettingMaxRows)
 	expect(t, conn, driver.Request{SQL: "select count(*) from t"}, "[[0]]")
 }

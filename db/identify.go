@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/rsqld/rsqld/db/datadir"
-	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/join"
 	"github.com/rsqld/rsqld/db/internal/trust"
@@ -62,7 +62,7 @@ func (n *Node) identify(ctx context.Context, conn *sockets, known bool) (err err
 // adoptName makes Config.Name the name of a known node, unless another member has it. The node then publishes it.
 func (n *Node) adoptName() {
 	name := n.config.Name
-	isTaken := func(m engine.Member) bool { return m.Name == name && m.ID != n.self.Node }
+	isTaken := func(m system.Member) bool { return m.Name == name && m.ID != n.self.Node }
 	if name == "" || name == n.self.Name || slices.ContainsFunc(n.engine.Members(), isTaken) {
 		return
 	}

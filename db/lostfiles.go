@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/datadir"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/transport"
 )
@@ -68,7 +68,7 @@ func (n *Node) endService(why error) {
 		why = fmt.Errorf("%w: put it back and restart the node, or restore a backup; "+
 			"until the process ends, Linux has its deleted files in /proc/%d/fd", why, os.Getpid())
 		n.log.Error("the node has lost its files, and refuses all requests", "node", n.self.Node, "err", why)
-		n.databases.Quarantine(engine.Chain{}, why)
+		n.databases.Quarantine(model.Chain{}, why)
 		return
 	}
 	n.log.Error("the node stops because it has lost its files", "node", n.self.Node, "err", why)

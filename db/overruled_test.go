@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db"
-	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
@@ -23,7 +22,7 @@ func (c *poisoned) spoilIndex(nodes ...int) {
 	for _, number := range nodes {
 		n := c.Node(number)
 		dir := filepath.Join(n.Dir(), "db")
-		if c.database != engine.DefaultDatabase {
+		if c.database != model.DefaultDatabase {
 			dir = filepath.Join(dir, "databases", "[0-9]*", fmt.Sprint(n.DatabaseID(c.database)))
 		}
 		n.Stop()

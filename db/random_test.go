@@ -8,7 +8,6 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/testcluster/whole"
@@ -73,7 +72,7 @@ func TestRandomAfterUpgradeAndElection(t *testing.T) {
 	withCluster(t, whole.Options{Configure: configure}, func(t *testing.T, c *cluster) {
 		next := (c.leader() + 1) % 3
 		admin, conn := c.open(c.leader()), c.open(next)
-		for range engine.NewestVersion - 4 {
+		for range model.NewestVersion - 4 {
 			mustControl(c, admin, "upgrade", "back")
 		}
 		c.awaitExecution(4, 0, 1, 2)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/changes"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/heal"
 	"github.com/rsqld/rsqld/db/internal/incident"
 	"github.com/rsqld/rsqld/db/internal/task"
@@ -96,7 +97,7 @@ func (n *Node) openDatabases(ctx context.Context) (err error) {
 		if n.databases, err = engine.OpenSet(config); err == nil {
 			break
 		}
-		if engine.Damaged(err) {
+		if model.Damaged(err) {
 			return fmt.Errorf("opening the database: %w; if the other nodes have a quorum, move %s aside and let this "+
 				"node join again, and otherwise restore a backup", err, n.dir.Path)
 		}

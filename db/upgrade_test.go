@@ -10,19 +10,19 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
 // Two programs: the new one has a further execution version, which brings settings and commands.
 var (
-	oldProgram = []engine.Version{{Number: 3, Library: sqlite.Newest}}
-	newProgram = engine.Versions([]engine.Version{{Number: 4, Library: sqlite.Newest}})
+	oldProgram = []model.Version{{Number: 3, Library: sqlite.Newest}}
+	newProgram = model.Versions([]model.Version{{Number: 4, Library: sqlite.Newest}})
 )
 
 // replace stops a node and starts it with another program.
-func (c *cluster) replace(i int, program []engine.Version) {
+func (c *cluster) replace(i int, program []model.Version) {
 	c.Helper()
 	c.nodes[i].stop()
 	c.nodes[i].restart(func(config *db.Config) { config.Versions = program })
@@ -91,7 +91,7 @@ func TestUpgrade(t *testing.T) {
 
 		c.replace(2, oldProgram)
 		c.Until("the old program to stop", func() error {
-			if err := c.nodes[2].Status().Unfit; !errors.Is(err, engine.ErrUpgrade) {
+			if err := c.nodes[2].Status().Unfit; !errors.Is(err, model.ErrUpgrade) {
 				mustRun(t, c.open(0), "insert into t values (2)")
 				return fmt.Errorf("the state of node 3 is %v", err)
 			}
@@ -108,7 +108,7 @@ func TestUpgrade(t *testing.T) {
 
 		// The log begins with entries of a version that the program after the next does not contain.
 		c.addWith(func(config *db.Config) {
-			config.Learner, config.Versions = true, []engine.Version{engine.Newest(), {Number: engine.NewestVersion + 1, Library: sqlite.Newest}}
+			config.Learner, config.Versions = true, []model.Version{model.Newest(), {Number: model.NewestVersion + 1, Library: sqlite.Newest}}
 		})
 		c.awaitExecution(4, 3)
 		c.nodes[3].stop()
@@ -149,7 +149,7 @@ func TestDataOfAnotherBuild(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = tryOpen(t, db.Config{Data: dir})
-	if !errors.Is(err, engine.ErrVersion) || !strings.Contains(err.Error(), runtime.GOOS+"/"+runtime.GOARCH) {
+	if !errors.Is(err, model.ErrVersion) || !strings.Contains(err.Error(), runtime.GOOS+"/"+runtime.GOARCH) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/offline"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -83,7 +82,7 @@ func withPoisoned(t *testing.T, o whole.Options, database string, test func(*poi
 		}
 		withCluster(t, o, func(t *testing.T, started *cluster) {
 			c.cluster = started
-			if database != engine.DefaultDatabase {
+			if database != model.DefaultDatabase {
 				noError(t, c.Admin().Control("database", "create", database))
 			}
 			mustRun(t, c.session(), "create table t(a)")
@@ -95,7 +94,7 @@ func withPoisoned(t *testing.T, o whole.Options, database string, test func(*poi
 
 func inEachDatabase(t *testing.T, o whole.Options, test func(*poisoned)) {
 	t.Parallel()
-	withPoisoned(t, o, engine.DefaultDatabase, test)
+	withPoisoned(t, o, model.DefaultDatabase, test)
 	withPoisoned(t, o, "shop", test)
 }
 
@@ -218,7 +217,7 @@ func TestVerdictLasts(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
 		o := whole.Options{Nodes: nodes, Configure: func(_ int, config *db.Config) {
-			config.Versions = []engine.Version{{Number: 4, Library: sqlite.Newest}}
+			config.Versions = []model.Version{{Number: 4, Library: sqlite.Newest}}
 		}}
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
 			inEachDatabase(t, o, func(c *poisoned) {

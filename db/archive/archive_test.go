@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/archive/archivepb"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
 )
@@ -30,8 +30,8 @@ type leader struct {
 func (l *leader) Leading() bool           { return true }
 func (l *leader) Execution() uint32       { return 2 }
 func (l *leader) Executed() time.Duration { return 0 }
-func (l *leader) Applied() (engine.Chain, time.Time) {
-	return engine.Chain{Index: l.last, Hash: uint64(l.last)}, l.now
+func (l *leader) Applied() (model.Chain, time.Time) {
+	return model.Chain{Index: l.last, Hash: uint64(l.last)}, l.now
 }
 func (l *leader) Snapshot() (raft.SnapshotReader, error) { return nil, errors.New("no database") }
 func (l *leader) Entries(first, last raft.Index, _ int) (entries []raft.Entry, err error) {

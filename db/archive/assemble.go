@@ -13,6 +13,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/archive/archivepb"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/snapshot"
 )
 
@@ -93,7 +94,7 @@ func assemblyError(s Snapshot, err error) error {
 
 // older names the program to use if this one does not contain the execution version that err is about.
 func older(err error, o *archivepb.Origin) error {
-	if errors.Is(err, engine.ErrVersion) {
+	if errors.Is(err, model.ErrVersion) {
 		return fmt.Errorf("%w: use rsqld %s to restore this moment", err, o.GetProgram())
 	}
 	return err

@@ -14,7 +14,6 @@ import (
 	"github.com/rsqld/rsqld/db/archive/archivepb"
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -29,7 +28,7 @@ type Event struct {
 	Time  time.Time
 	Drop  bool
 	// Database and Name identify the database. Several databases can have had the same name.
-	Database engine.DatabaseID
+	Database model.DatabaseID
 	Name     string
 }
 
@@ -48,13 +47,13 @@ func eventOf(entry raft.Entry) (Event, bool) {
 		if body.CreateDatabase.GetUnfinished() {
 			return Event{}, false
 		}
-		e.Database, e.Name = engine.DatabaseID(e.Index), body.CreateDatabase.GetName()
+		e.Database, e.Name = model.DatabaseID(e.Index), body.CreateDatabase.GetName()
 	case *commandpb.Command_FinishDatabase:
-		e.Database, e.Name = engine.DatabaseID(body.FinishDatabase.GetId()), body.FinishDatabase.GetName()
+		e.Database, e.Name = model.DatabaseID(body.FinishDatabase.GetId()), body.FinishDatabase.GetName()
 	case *commandpb.Command_DropDatabase:
-		e.Database, e.Name, e.Drop = engine.DatabaseID(body.DropDatabase.GetId()), body.DropDatabase.GetName(), true
+		e.Database, e.Name, e.Drop = model.DatabaseID(body.DropDatabase.GetId()), body.DropDatabase.GetName(), true
 	}
-	return e, e.Database != engine.DefaultID && !engine.Database{Name: e.Name}.IsUnfinished()
+	return e, e.Database != model.DefaultID && !model.Database{Name: e.Name}.IsUnfinished()
 }
 
 var eventFields = sync.OnceValue(func() []protowire.Number {
@@ -67,11 +66,11 @@ var eventFields = sync.OnceValue(func() []protowire.Number {
 
 // excerptOf returns the excerpt of applied entries, or nil if it is empty. The log has no results, so the present databases
 // show which entries have succeeded. The creation of a database that is dropped by now is left out: its id tells the entry.
-func excerptOf(entries []raft.Entry, databases func() []engine.Database) (excerpt *archivepb.Log) {
+func excerptOf(entries []raft.Entry, databases func() []model.Database) (excerpt *archivepb.Log) {
 	databases = sync.OnceValue(databases)
 	for _, entry := range entries {
 		e, is := eventOf(entry)
-		if !is || e.Drop == slices.ContainsFunc(databases(), func(d engine.Database) bool { return d.ID == e.Database }) {
+		if !is || e.Drop == slices.ContainsFunc(databases(), func(d model.Database) bool { return d.ID == e.Database }) {
 			continue
 		}
 		if excerpt == nil {

@@ -5,16 +5,16 @@ import (
 	"slices"
 
 	"github.com/rsqld/rsqld/db/archive/archivepb"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
 // chains contains the hashes of the result chains of databases. The chain of the node shows whether a restore has other
 // results than the leader, and these show where.
-type chains map[engine.DatabaseID]uint64
+type chains map[model.DatabaseID]uint64
 
 func (c chains) add(newer []*archivepb.Chain) {
 	for _, chain := range newer {
-		c[engine.DatabaseID(chain.Database)] = chain.Hash
+		c[model.DatabaseID(chain.Database)] = chain.Hash
 	}
 }
 

@@ -12,15 +12,16 @@ import (
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
 
 // withDatabases returns a node with named databases that have the empty table t, and their ids after that of default.
-func withDatabases(t testing.TB, count int) (*node, *Uploader, []engine.DatabaseID) {
-	n, ids := newNode(t), []engine.DatabaseID{engine.DefaultID}
+func withDatabases(t testing.TB, count int) (*node, *Uploader, []model.DatabaseID) {
+	n, ids := newNode(t), []model.DatabaseID{model.DefaultID}
 	for i := range count {
 		n.apply(creation(fmt.Sprint("db", i)))
-		ids = append(ids, engine.DatabaseID(len(n.log)))
+		ids = append(ids, model.DatabaseID(len(n.log)))
 		n.runIn(ids[i+1], "create table t(a integer primary key, b)")
 	}
 	u := newTestUploader(n)
@@ -97,7 +98,7 @@ func TestRepeatedDrop(t *testing.T) {
 	n.apply(drop("db0", ids[1]))
 	n.do(u.shipper.step)
 	first := n.Set.Applied()
-	if err := n.attempt(drop("db0", ids[1])); !errors.Is(err, engine.ErrNoDatabase) {
+	if err := n.attempt(drop("db0", ids[1])); !errors.Is(err, model.ErrNoDatabase) {
 		t.Fatalf("the second drop returns %v", err)
 	}
 	n.do(u.shipper.step)

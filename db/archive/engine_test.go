@@ -20,6 +20,7 @@ import (
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
@@ -40,7 +41,7 @@ type node struct {
 }
 
 // emptyNode returns a node without entries.
-func emptyNode(t testing.TB, now time.Time, versions ...engine.Version) *node {
+func emptyNode(t testing.TB, now time.Time, versions ...model.Version) *node {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "db")
 	e, err := engine.OpenSet(engine.Config{Dir: dir, Versions: versions, Logger: slog.New(slog.DiscardHandler)})
@@ -56,15 +57,15 @@ func emptyNode(t testing.TB, now time.Time, versions ...engine.Version) *node {
 }
 
 // newNode returns a node with the empty table t.
-func newNode(t testing.TB, versions ...engine.Version) *node {
+func newNode(t testing.TB, versions ...model.Version) *node {
 	t.Helper()
 	return emptyNode(t, epoch0, versions...).found(versions...)
 }
 
 // found founds a cluster with the empty table t.
-func (n *node) found(versions ...engine.Version) *node {
+func (n *node) found(versions ...model.Version) *node {
 	n.Helper()
-	version := engine.Newest()
+	version := model.Newest()
 	if len(versions) > 0 {
 		version = versions[0]
 	}
@@ -99,30 +100,30 @@ func (n *node) attempt(c *commandpb.Command) error {
 	if err != nil {
 		n.Fatal(err)
 	}
-	return results[0].(*engine.Result).Err
+	return results[0].(*model.Result).Err
 }
 
 func creation(name string) *commandpb.Command {
 	return &commandpb.Command{Body: &commandpb.Command_CreateDatabase{CreateDatabase: &commandpb.CreateDatabase{Name: name}}}
 }
 
-func drop(name string, id engine.DatabaseID) *commandpb.Command {
+func drop(name string, id model.DatabaseID) *commandpb.Command {
 	return &commandpb.Command{Body: &commandpb.Command_DropDatabase{DropDatabase: &commandpb.DropDatabase{Id: uint64(id), Name: name}}}
 }
 
 func (n *node) run(text string, args ...any) {
 	n.Helper()
-	n.runIn(engine.DefaultID, text, args...)
+	n.runIn(model.DefaultID, text, args...)
 }
 
-func (n *node) runIn(id engine.DatabaseID, text string, args ...any) {
+func (n *node) runIn(id model.DatabaseID, text string, args ...any) {
 	n.Helper()
 	n.apply(&commandpb.Command{Database: uint64(id), Body: &commandpb.Command_Script{Script: &commandpb.Script{
 		Statements: []*sqlpb.Statement{{Sql: text, Args: wire.AppendRow(nil, args)}}}}})
 }
 
 func (n *node) Leading() bool { return true }
-func (n *node) Applied() (engine.Chain, time.Time) {
+func (n *node) Applied() (model.Chain, time.Time) {
 	return n.Chain(), time.Unix(0, n.LastTime()).UTC()
 }
 func (n *node) Entries(first, last raft.Index, maxBytes int) (entries []raft.Entry, err error) {
@@ -162,7 +163,7 @@ type sink struct {
 	value   any
 }
 
-func (s *sink) Columns(columns []engine.Column) error { s.columns = len(columns); return nil }
+func (s *sink) Columns(columns []model.Column) error { s.columns = len(columns); return nil }
 func (s *sink) Row(packed []byte) error {
 	rows, err := wire.DecodeRows(packed, s.columns, 1)
 	if err == nil {
@@ -180,7 +181,7 @@ func content(t *testing.T, e *engine.Engine) any {
 func value(t *testing.T, e *engine.Engine, query string) any {
 	t.Helper()
 	var s sink
-	if _, err := e.Query(t.Context(), engine.SessionValues{}, query, nil, &s); err != nil {
+	if _, err := e.Query(t.Context(), model.SessionValues{}, query, nil, &s); err != nil {
 		t.Fatal(err)
 	}
 	return s.value
@@ -244,10 +245,10 @@ func restore(t *testing.T, u *Uploader, h *History, target Target, dir string) (
 // with the version before. The error names it.
 func TestSwitch(t *testing.T) {
 	t.Parallel()
-	next := engine.Version{Number: engine.NewestVersion + 1, Library: sqlite.Newest}
-	n := newNode(t, engine.Newest(), next)
+	next := model.Version{Number: model.NewestVersion + 1, Library: sqlite.Newest}
+	n := newNode(t, model.Newest(), next)
 	u := newTestUploader(n)
-	u.config.Program = Program{Version: "1.2.3", Executions: []engine.Version{engine.Newest(), next}}
+	u.config.Program = Program{Version: "1.2.3", Executions: []model.Version{model.Newest(), next}}
 	n.archive(u)
 	n.run("insert into t values (1, 'x')")
 	before, old := n.Set.Applied(), content(t, n.Default())
@@ -259,7 +260,7 @@ func TestSwitch(t *testing.T) {
 	if got, err := restore(t, u, historyOf(t, u), Target{Index: before}, t.TempDir()); got != old {
 		t.Errorf("before the switch: got %v, %v; want %v", got, err, old)
 	}
-	u.config.Program = Program{Version: "1.3.0", Executions: []engine.Version{next}}
+	u.config.Program = Program{Version: "1.3.0", Executions: []model.Version{next}}
 	if got, err := restore(t, u, historyOf(t, u), Target{}, t.TempDir()); got != content(t, n.Default()) {
 		t.Errorf("the newest state with the next program: got %v, %v", got, err)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/archive/archivepb"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -38,7 +39,7 @@ type executor struct {
 
 // checkpoint contains the result chains of the leader at the end of a span.
 type checkpoint struct {
-	engine.Chain
+	model.Chain
 	databases []*archivepb.Chain
 	span      string
 }
@@ -68,7 +69,7 @@ func (x *executor) add(ctx context.Context, span Span, piece *archivepb.Log) err
 		}
 	}
 	if piece.Chain != 0 || piece.Chains != nil {
-		chain := engine.Chain{Index: span.Last, Hash: piece.Chain}
+		chain := model.Chain{Index: span.Last, Hash: piece.Chain}
 		x.checkpoints = append(x.checkpoints, checkpoint{chain, piece.Chains, span.name})
 	}
 	if len(x.queue) < x.batch() && x.bytes < maxQueued {

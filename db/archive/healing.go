@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/archive/archivepb"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -16,7 +16,7 @@ import (
 // snapshots that the node has taken of that copy are suspect.
 type Healing struct {
 	Node     raft.ID
-	Database engine.DatabaseID
+	Database model.DatabaseID
 	// The copy may have been wrong at the entries from First to Last. If First is after Last, no snapshot is suspect.
 	First, Last raft.Index
 	Time        time.Time
@@ -50,7 +50,7 @@ func (h *History) isSuspect(s Snapshot) bool {
 }
 
 // suspicion returns why a database in a snapshot may be wrong, or nil.
-func (h *History) suspicion(s Snapshot, id engine.DatabaseID) error {
+func (h *History) suspicion(s Snapshot, id model.DatabaseID) error {
 	for _, g := range h.healings {
 		if g.covers(s) && raft.Index(id) <= s.Index && (g.content == nil || g.content.Database == uint64(id)) {
 			return fmt.Errorf("the snapshot of entry %d (%s) is suspect, because %v", s.Index, s.name, g)

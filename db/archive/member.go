@@ -3,7 +3,7 @@ package archive
 import (
 	"context"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -19,7 +19,7 @@ type Member interface {
 	// Advance applies an entry without an effect. Only the leader can.
 	Advance(context.Context) error
 	// Chains returns the result chain of each database.
-	Chains() map[engine.DatabaseID]engine.Chain
+	Chains() map[model.DatabaseID]model.Chain
 	// Compared returns the index of the newest consistency check if it has found several nodes equal, or else 0.
 	Compared() raft.Index
 	// Generation changes when a snapshot of another node replaces the databases.

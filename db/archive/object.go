@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/db/archive/archivepb"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
 const (
@@ -139,7 +139,7 @@ func readError(name string, err error) error {
 type Program struct {
 	Version string
 	// Executions are its execution versions. The entries and snapshots of the archive determine which one a restore uses.
-	Executions []engine.Version
+	Executions []model.Version
 }
 
 func (p *Program) origin() *archivepb.Origin {

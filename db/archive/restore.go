@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -30,7 +31,7 @@ type Restorer struct {
 	Progress func(Progress)
 	// Suspect, if not nil, is called for each needed database that may be wrong, with an error that wraps ErrSuspect.
 	// The restore then succeeds, so that the caller can use the others. Without it, the restore fails.
-	Suspect func(engine.Database, error)
+	Suspect func(model.Database, error)
 	Logger  *slog.Logger
 
 	// suffix distinguishes the files of the restores that this one needs for a comparison.
@@ -48,7 +49,7 @@ type Progress struct {
 // Restore is like RestoreSet, but returns only the database default. The caller must close it.
 func (r *Restorer) Restore(ctx context.Context, h *History, t Target) (*engine.Engine, error) {
 	only := *r
-	only.Database = engine.DefaultDatabase
+	only.Database = model.DefaultDatabase
 	set, err := only.RestoreSet(ctx, h, t)
 	if err != nil {
 		return nil, err
@@ -113,11 +114,11 @@ type result struct {
 	suspects suspects
 }
 
-func (r *Restorer) needs(d engine.Database) bool { return r.Database == "" || r.Database == d.Name }
+func (r *Restorer) needs(d model.Database) bool { return r.Database == "" || r.Database == d.Name }
 
 // faults counts the needed databases that are suspect or have an outage.
 func (r *Restorer) faults(got result) int {
-	lacking := slices.DeleteFunc(got.set.DamagedDatabases(), func(d engine.Database) bool { return !r.needs(d) })
+	lacking := slices.DeleteFunc(got.set.DamagedDatabases(), func(d model.Database) bool { return !r.needs(d) })
 	return len(lacking) + len(got.suspects)
 }
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/archive/archivepb"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
 )
@@ -240,7 +240,7 @@ func (s *shipper) skip(ctx context.Context, applied raft.Index) error {
 }
 
 // put stores entries. chain and at describe the newest applied entry, which may be a later one.
-func (s *shipper) put(ctx context.Context, entries []raft.Entry, chain engine.Chain, at time.Time) error {
+func (s *shipper) put(ctx context.Context, entries []raft.Entry, chain model.Chain, at time.Time) error {
 	if err := s.claim(ctx); err != nil { // the store may be a directory that was emptied or unmounted
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/rsqld/rsqld/db/archive/archivepb"
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
 )
@@ -65,7 +66,7 @@ type state struct {
 
 // table is the content of a database. rows is nil until the table is created.
 type table struct {
-	database engine.DatabaseID
+	database model.DatabaseID
 	rows     map[int64]string
 }
 
@@ -104,7 +105,7 @@ func newWorld(t *testing.T, seed int) *world {
 	w.repeated = make(map[Event]raft.Index)
 	w.keep = 3*day + w.upTo(5*day)
 	n := emptyNode(t, time.Now()).found()
-	w.eras = []*era{{n, "0", time.Now(), []state{{n.Set.Applied(), time.Now(), map[string]table{engine.DefaultDatabase: {rows: map[int64]string{}}}}}}}
+	w.eras = []*era{{n, "0", time.Now(), []state{{n.Set.Applied(), time.Now(), map[string]table{model.DefaultDatabase: {rows: map[int64]string{}}}}}}}
 	if w.several {
 		w.create("a")
 		w.create("b")
@@ -198,7 +199,7 @@ func (w *world) create(name string) {
 			w.Fatalf("creating %s: %v", name, err)
 		}
 		if !exists {
-			tables[name] = table{database: engine.DatabaseID(len(e.log))}
+			tables[name] = table{database: model.DatabaseID(len(e.log))}
 		}
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -22,7 +22,7 @@ import (
 var ErrSuspect = errors.New("the archive has no trustworthy copy")
 
 // suspects contains the reason for each database that is suspect.
-type suspects map[engine.DatabaseID]error
+type suspects map[model.DatabaseID]error
 
 // executionError is an error of the engine, as opposed to one of the store.
 type executionError struct{ error }
@@ -76,9 +76,9 @@ func (r *Restorer) review(ctx context.Context, h *History, got *result) error {
 }
 
 // witness returns the first snapshot after an entry in which none of some databases is suspect.
-func (h *History) witness(after raft.Index, ids []engine.DatabaseID) (Snapshot, bool) {
+func (h *History) witness(after raft.Index, ids []model.DatabaseID) (Snapshot, bool) {
 	for _, s := range h.usable() {
-		isSuspect := func(id engine.DatabaseID) bool { return h.suspicion(s, id) != nil }
+		isSuspect := func(id model.DatabaseID) bool { return h.suspicion(s, id) != nil }
 		if s.Index > after && !slices.ContainsFunc(ids, isSuspect) {
 			return s, true
 		}
@@ -95,8 +95,8 @@ func (r *Restorer) aside() *Restorer {
 
 // hashes executes a plan, and returns the hashes of those of some databases that it leaves readable.
 func (r *Restorer) hashes(
-	ctx context.Context, h *History, p plan, ids []engine.DatabaseID,
-) (_ map[engine.DatabaseID][sha256.Size]byte, err error) {
+	ctx context.Context, h *History, p plan, ids []model.DatabaseID,
+) (_ map[model.DatabaseID][sha256.Size]byte, err error) {
 	r = r.aside()
 	if err := os.RemoveAll(r.database()); err != nil { // of an interrupted restore
 		return nil, err
@@ -110,14 +110,14 @@ func (r *Restorer) hashes(
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, got.set.Close()) }()
-	hashes := make(map[engine.DatabaseID][sha256.Size]byte)
+	hashes := make(map[model.DatabaseID][sha256.Size]byte)
 	for _, d := range got.set.Databases() {
 		if _, isWanted := slices.BinarySearch(ids, d.ID); !isWanted {
 			continue
 		}
 		if hash, err := got.set.ContentHash(ctx, d.ID); err == nil {
 			hashes[d.ID] = hash
-		} else if !engine.Damaged(err) && got.set.Outage(d.ID) == nil {
+		} else if !model.Damaged(err) && got.set.Outage(d.ID) == nil {
 			return nil, err
 		}
 	}
@@ -134,9 +134,9 @@ func (r *Restorer) checkSuspects(ctx context.Context, h *History, from raft.Inde
 		if first > each.Last || missing != nil || !h.isSuspect(p.base()) {
 			continue
 		}
-		r.Suspect = func(d engine.Database, why error) {
+		r.Suspect = func(d model.Database, why error) {
 			last := each.Last
-			if s, exists := h.witness(first, []engine.DatabaseID{d.ID}); exists {
+			if s, exists := h.witness(first, []model.DatabaseID{d.ID}); exists {
 				last = min(last, s.Index-1)
 			}
 			gaps = append(gaps, fmt.Errorf("%w in epoch %s, at %s: %w; --accept-gaps-before %d accepts that",

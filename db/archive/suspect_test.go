@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -19,7 +19,7 @@ type divergence struct {
 	store     Store
 	good, bad *node
 	// victim has the changed bit.
-	victim, other engine.Database
+	victim, other model.Database
 }
 
 // withDivergence runs a test for default and for a named database.
@@ -29,7 +29,7 @@ func withDivergence(t *testing.T, test func(d *divergence)) {
 		t.Run(names[0], func(t *testing.T) {
 			d := &divergence{T: t, store: Encrypted(memory{}, keysOf(t, newKey(t))), good: newNode(t)}
 			d.good.apply(creation("shop"))
-			d.good.runIn(engine.DatabaseID(len(d.good.log)), "create table t(a integer primary key, b)")
+			d.good.runIn(model.DatabaseID(len(d.good.log)), "create table t(a integer primary key, b)")
 			d.victim, _ = d.good.Lookup(names[0])
 			d.other, _ = d.good.Lookup(names[1])
 			d.good.runIn(d.victim.ID, "insert into t(b) values ('unpaid')")
@@ -42,7 +42,7 @@ func withDivergence(t *testing.T, test func(d *divergence)) {
 	}
 }
 
-func (d *divergence) write(in engine.Database, text string) raft.Index {
+func (d *divergence) write(in model.Database, text string) raft.Index {
 	d.good.now = d.good.now.Add(time.Minute)
 	d.good.runIn(in.ID, text)
 	return d.bad.follow(d.good.log).Set.Applied()
@@ -75,7 +75,7 @@ func (d *divergence) history() *History {
 	return h
 }
 
-func (d *divergence) expect(in engine.Database, index raft.Index, want string) {
+func (d *divergence) expect(in model.Database, index raft.Index, want string) {
 	d.Helper()
 	if got := rowsAt(d.T, d.store, d.history(), in.Name, index); got != want {
 		d.Errorf("%s at entry %d is %q, want %q", in.Name, index, got, want)

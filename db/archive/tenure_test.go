@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -84,7 +84,7 @@ func expectEpochs(t *testing.T, store Store, want ...string) {
 	}
 	var got []string
 	for _, h := range histories {
-		got = append(got, h.Epoch+": "+rowsAt(t, store, &h, engine.DefaultDatabase, 0))
+		got = append(got, h.Epoch+": "+rowsAt(t, store, &h, model.DefaultDatabase, 0))
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the archive has %q, want %q", got, want)

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -21,7 +21,7 @@ type Source interface {
 	Leading() bool
 	// Applied returns the result chain after the newest applied entry, and a cluster time that is not before it.
 	// If the chain is not known, as during a replay after a crash, its Hash is zero. Its Index must not be an earlier one.
-	Applied() (engine.Chain, time.Time)
+	Applied() (model.Chain, time.Time)
 	// Execution returns the execution version in use.
 	Execution() uint32
 	// Executed returns for how long this process has executed entries.
@@ -47,7 +47,7 @@ type Config struct {
 	// the archive records until when it is complete, so that times after the newest entry can be restored.
 	Now func() time.Time
 	// Databases, if not nil, returns the databases after all applied entries. With it, the archive records its Events.
-	Databases func() []engine.Database
+	Databases func() []model.Database
 	// RestoreKey, if not nil, returns the certificate of the newest authority and a key for ReadRestoreKey, which may be nil.
 	// It is called concurrently, and each distinct key is stored.
 	RestoreKey func() (authority, key []byte)
@@ -262,7 +262,7 @@ func (s *shared) require(index raft.Index) {
 }
 
 // applied returns the result chain after the newest applied entry, and the latest known time at which it was the newest one.
-func (s *shared) applied() (engine.Chain, time.Time) {
+func (s *shared) applied() (model.Chain, time.Time) {
 	var now time.Time
 	if s.config.Now != nil {
 		now = s.config.Now() // before Applied, so that no entry up to this time is left out

@@ -12,7 +12,7 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/httpapi"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
 // serveThree starts three voters with their API. The others reach the first one over HTTPS, and the rest over HTTP.
@@ -190,7 +190,7 @@ func TestPathsOfSqld(t *testing.T) {
 func TestExecutedWithoutRows(t *testing.T) {
 	s := serve(t, db.Config{}, httpapi.Options{})
 	token := s.control("user", "add", "app", "role=write")
-	for range engine.NewestVersion - 2 {
+	for range model.NewestVersion - 2 {
 		s.control("upgrade", "back")
 	}
 	s.post("/db/execute", token, `["create table t(a)"]`)

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/datadir"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/quorum"
 )
@@ -25,7 +25,7 @@ type Choice struct {
 	// Rows is the copy whose database replaces that of the survivor, nil if the survivor keeps its own.
 	Rows *Copy
 	// Donors contains for damaged named databases of the survivor the copy whose file replaces each. It is empty if Rows is set.
-	Donors map[engine.DatabaseID]*Copy
+	Donors map[model.DatabaseID]*Copy
 	// Skip is an entry that no node can execute. The recovered cluster skips it. Zero is none.
 	Skip raft.Index
 
@@ -114,7 +114,7 @@ func (c *Choice) findDonors() {
 	if c.Rows != nil || c.Quarantined != nil {
 		return
 	}
-	c.Donors = make(map[engine.DatabaseID]*Copy)
+	c.Donors = make(map[model.DatabaseID]*Copy)
 	for _, damaged := range c.Damaged {
 		for i := range c.copies {
 			d, best := &c.copies[i], c.Donors[damaged.ID]

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/rsqld/rsqld/db/datadir"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/raft/wal"
@@ -31,7 +31,7 @@ type Copy struct {
 	// Configuration is the newest configuration of this copy, committed or not.
 	Configuration raft.ConfigurationAt
 	// Members are the members as of an entry from Applied to Newest.
-	Members []engine.Member
+	Members []system.Member
 	// HasKey is set if the copy has the private key of the authority, without which no node can join.
 	HasKey bool
 	// Reached is the newest entry that this node is known to have had. It is newer than Last if the log is damaged.
@@ -108,7 +108,7 @@ func survey(d *datadir.Dir, self datadir.Node, files wal.Files) (c Copy, err err
 	}
 	c.HasKey = c.authority != nil
 	c.BadRows = c.readDatabase(d)
-	if _, unknown := errors.AsType[*engine.FormatError](c.BadRows); unknown { // it is not damaged, so no other may replace it
+	if _, unknown := errors.AsType[*system.FormatError](c.BadRows); unknown { // it is not damaged, so no other may replace it
 		return c, c.BadRows
 	}
 	if q, found := d.Quarantine(); found && q.About(c.generation) {

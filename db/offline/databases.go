@@ -11,6 +11,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
 )
@@ -27,7 +28,7 @@ type Databases struct {
 
 // File is the file of a database.
 type File struct {
-	engine.Database
+	model.Database
 	Bytes int64
 	// Applied is the newest entry that it has executed. Err is the reason why it cannot be used, or nil.
 	Applied raft.Index

@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
@@ -22,8 +23,8 @@ import (
 // The log of the tests creates the databases a and b and a table in each of the three by entry 7, which is durable. The entries
 // 8 to 16 insert their index into a, b and default in turn. A power failure leaves a at 5, default at 10 and b at 15.
 const (
-	idA, idB              engine.DatabaseID = 3, 4
-	durable, newest, last raft.Index        = 7, 15, 16
+	idA, idB              model.DatabaseID = 3, 4
+	durable, newest, last raft.Index       = 7, 15, 16
 )
 
 var testCluster = identity.Cluster{1, 2}
@@ -48,7 +49,7 @@ func testLog(t *testing.T) []raft.Entry {
 	add(&commandpb.Command{Body: &commandpb.Command_Bootstrap{Bootstrap: &commandpb.Bootstrap{
 		Cluster: testCluster[:], Member: &commandpb.Member{Id: 1, Name: "n1", Address: "127.0.0.1:1", PublicKey: []byte("key")},
 		Token:     &commandpb.MintToken{Id: []byte("standing"), Key: make([]byte, 32), Standing: true},
-		Authority: &commandpb.Authority{Number: 1, Certificate: []byte("authority")}, Execution: engine.Newest().Execution(),
+		Authority: &commandpb.Authority{Number: 1, Certificate: []byte("authority")}, Execution: model.Newest().Execution(),
 	}}})
 	for _, name := range []string{"a", "b"} {
 		add(&commandpb.Command{Body: &commandpb.Command_CreateDatabase{CreateDatabase: &commandpb.CreateDatabase{Name: name}}})
@@ -58,7 +59,7 @@ func testLog(t *testing.T) []raft.Entry {
 		if index <= durable {
 			sql = "create table t(x)"
 		}
-		add(&commandpb.Command{Database: uint64([]engine.DatabaseID{idB, engine.DefaultID, idA}[index%3]),
+		add(&commandpb.Command{Database: uint64([]model.DatabaseID{idB, model.DefaultID, idA}[index%3]),
 			Body: &commandpb.Command_Script{Script: &commandpb.Script{Statements: []*sqlpb.Statement{{Sql: sql}}}}})
 	}
 	return log
@@ -77,7 +78,7 @@ func applyAll(t *testing.T, set *engine.Set, log []raft.Entry) {
 	}
 }
 
-func named(dir string, id engine.DatabaseID) string {
+func named(dir string, id model.DatabaseID) string {
 	return filepath.Join(dir, "db", "databases", "0", fmt.Sprint(id))
 }
 
@@ -285,7 +286,7 @@ func TestUnchained(t *testing.T) {
 	data, err := command.Encode(&commandpb.Command{Version: command.Version, Database: uint64(idB),
 		Body: &commandpb.Command_Transaction{Transaction: &commandpb.Transaction{Chain: new(uint64(7))}}})
 	must(t, err)
-	for _, skipped := range []engine.DatabaseID{idA, idB} {
+	for _, skipped := range []model.DatabaseID{idA, idB} {
 		got, err := unchained(raft.Entry{Data: data}, uint64(skipped))
 		if must(t, err); bytes.Equal(got, data) != (skipped != idB) {
 			t.Errorf("after a skip in database %d, the commit is %x", skipped, got)
@@ -297,7 +298,7 @@ func TestUnchained(t *testing.T) {
 // directory of another node, also if each directory lacks another one.
 func TestDamagedDatabase(t *testing.T) {
 	files := unevenFiles(t)
-	lacking := func(node raft.ID, id engine.DatabaseID) string {
+	lacking := func(node raft.ID, id model.DatabaseID) string {
 		dir := crashed(t, files, node, last)
 		must(t, os.Truncate(filepath.Join(named(dir, id), "1", "main.sqlite"), 8192))
 		return dir

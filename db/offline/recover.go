@@ -11,7 +11,8 @@ import (
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/datadir"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/raft/wal"
@@ -53,11 +54,11 @@ func Recover(c Choice) (done Recovered, err error) {
 		return done, err
 	}
 	defer func() { err = errors.Join(err, d.Close()) }()
-	files := wal.OS()
-	if self, err = FinishRecovery(d, self, files); err != nil {
+	disk := wal.OS()
+	if self, err = FinishRecovery(d, self, disk); err != nil {
 		return done, err
 	}
-	current, err := survey(d, self, files)
+	current, err := survey(d, self, disk)
 	switch {
 	case err != nil:
 		return done, err
@@ -69,20 +70,20 @@ func Recover(c Choice) (done Recovered, err error) {
 		return done, fmt.Errorf("%s has changed since it was read: its newest entry was %v and is now %v", c.Dir, c.Last, current.Last)
 	}
 	if c.Skip != 0 && c.Rows != nil && !current.damaged { // so that a refusal leaves the databases as they are
-		if err := checkSkip(d, &current, c.Skip, c.copies, files); err != nil {
+		if err := checkSkip(d, &current, c.Skip, c.copies, disk); err != nil {
 			return done, err
 		}
 	}
 	for id, donor := range c.Donors {
-		if err := copyFrom(donor, func(source string) error { return engine.DuplicateNamed(source, d.File("db"), id) }); err != nil {
+		if err := copyFrom(donor, func(source string) error { return files.DuplicateNamed(source, d.File("db"), id) }); err != nil {
 			return done, fmt.Errorf("copying a database of %s to %s: %w", donor.Dir, c.Dir, err)
 		}
 	}
-	if current, err = repair(d, &current, c.Rows, files); err != nil {
+	if current, err = repair(d, &current, c.Rows, disk); err != nil {
 		return done, fmt.Errorf("%s: %w", c.Dir, err)
 	}
 	if c.Skip != 0 {
-		if err := checkSkip(d, &current, c.Skip, c.copies, files); err != nil {
+		if err := checkSkip(d, &current, c.Skip, c.copies, disk); err != nil {
 			return done, err
 		}
 	}
@@ -90,7 +91,7 @@ func Recover(c Choice) (done Recovered, err error) {
 	if err := d.Commit(self); err != nil {
 		return done, err
 	}
-	if self, err = FinishRecovery(d, self, files); err != nil {
+	if self, err = FinishRecovery(d, self, disk); err != nil {
 		return done, fmt.Errorf("%w; the recovery has begun: start the node or repeat the command to complete it", err)
 	}
 	current.Epoch = self.Epoch
@@ -99,21 +100,21 @@ func Recover(c Choice) (done Recovered, err error) {
 
 // repair makes the copy usable: it replaces the database by that of rows, unless rows is nil, and repairs a log whose
 // damaged entries the database has applied.
-func repair(d *datadir.Dir, c *Copy, rows *Copy, files wal.Files) (repaired Copy, err error) {
+func repair(d *datadir.Dir, c *Copy, rows *Copy, disk wal.Files) (repaired Copy, err error) {
 	repaired = *c
 	if rows != nil {
-		if err := copyFrom(rows, func(source string) error { return engine.Duplicate(source, d.File("db")) }); err != nil {
+		if err := copyFrom(rows, func(source string) error { return files.Duplicate(source, d.File("db")) }); err != nil {
 			return repaired, fmt.Errorf("copying the database of %s: %w", rows.Dir, err)
 		}
-		if repaired, err = survey(d, c.self, files); err != nil {
+		if repaired, err = survey(d, c.self, disk); err != nil {
 			return repaired, err
 		}
 	}
 	if repaired.damaged && repaired.unusable() == nil {
-		if _, err := wal.Repair(c.logOptions(d, files), repaired.base); err != nil {
+		if _, err := wal.Repair(c.logOptions(d, disk), repaired.base); err != nil {
 			return repaired, fmt.Errorf("repairing the log: %w", err)
 		}
-		if repaired, err = survey(d, c.self, files); err != nil {
+		if repaired, err = survey(d, c.self, disk); err != nil {
 			return repaired, err
 		}
 	}
@@ -155,7 +156,7 @@ func recovered(d *datadir.Dir, c Copy, kept raft.Index) (Recovered, error) {
 	if _, err := os.Stat(credential); !errors.Is(err, fs.ErrNotExist) || !c.HasKey {
 		return done, nil
 	}
-	made, err := c.authority.NewUserCredential(engine.FirstAdmin, kept)
+	made, err := c.authority.NewUserCredential(system.FirstAdmin, kept)
 	if err != nil {
 		return done, fmt.Errorf("creating the administrator's credential: %w", err)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/datadir"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
 )
@@ -71,7 +71,7 @@ func skip(log *wal.WAL, index, newest, last raft.Index, record *raft.Write) erro
 }
 
 // replacement returns the entries that replace those from index to last, and the database of the first one.
-func replacement(log *wal.WAL, index, last raft.Index) (again []raft.Entry, database engine.DatabaseID, err error) {
+func replacement(log *wal.WAL, index, last raft.Index) (again []raft.Entry, database model.DatabaseID, err error) {
 	bytes := 0
 	for next := index; next <= last; next = again[len(again)-1].ID.Index + 1 {
 		entries, err := log.Entries(next, last, wal.MaxRecord/2)
@@ -97,7 +97,7 @@ func replacement(log *wal.WAL, index, last raft.Index) (again []raft.Entry, data
 			return nil, 0, fmt.Errorf("entry %d cannot be skipped: entry %d: %w", index, again[i].ID.Index, err)
 		}
 	}
-	return again, engine.DatabaseID(c.Database), nil
+	return again, model.DatabaseID(c.Database), nil
 }
 
 // unchained returns the data of an entry that does not name the result chain before it. Skipping an entry changes the chain of

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/transport/identity"
 )
 
@@ -27,9 +28,9 @@ type Inventory struct {
 
 // Database is a database without its content.
 type Database struct {
-	Name     string            `json:"name"`
-	ID       engine.DatabaseID `json:"id"`
-	MaxBytes int64             `json:"max_bytes,omitempty"`
+	Name     string           `json:"name"`
+	ID       model.DatabaseID `json:"id"`
+	MaxBytes int64            `json:"max_bytes,omitempty"`
 	// Settings contains its own ones, by their whole names.
 	Settings map[string]string `json:"settings,omitempty"`
 }
@@ -61,7 +62,7 @@ func TakeInventory(root *engine.Engine) Inventory {
 	}
 	for _, d := range s.Databases().Finished() {
 		own := make(map[string]string)
-		for _, name := range engine.SettingsOf(d.Name) {
+		for _, name := range model.SettingsOf(d.Name) {
 			if value := s.DatabaseSettings[name]; value != "" {
 				own[name] = value
 			}
@@ -105,7 +106,7 @@ func timeOf(unixNano int64) time.Time {
 func (u User) Check() error {
 	_, err := identity.ParseRole(u.Role)
 	if err = errors.Join(err, identity.CheckName(u.Name), checkExpiry(u.Expires)); err == nil && u.Database != "" {
-		err = engine.CheckDatabaseName(u.Database)
+		err = model.CheckDatabaseName(u.Database)
 	}
 	for _, t := range u.Tokens {
 		err = cmp.Or(err, t.check())

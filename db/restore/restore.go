@@ -10,7 +10,7 @@ import (
 	"strconv"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/restorefile"
 )
 
 // MaxPiece is the maximum size of a piece in bytes.
@@ -24,7 +24,7 @@ type Sender struct {
 	// Control executes an administrative command. It calls visit for each row of the answer, and returns the log index of
 	// its last result.
 	Control func(ctx context.Context, verb string, args []string, visit func(row []any) error) (index uint64, err error)
-	File    engine.Restorable
+	File    restorefile.Restorable
 	// Sent is called with the number of bytes that the cluster has, and Stage with what the cluster is doing afterwards.
 	// Both may be nil.
 	Sent  func(bytes int64)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/rsqld/rsqld/db/httpapi/internal/stateless"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
 // checkLosses returns the refusal of a step that depends on a lost pragma, or the error of the check.
@@ -46,5 +46,5 @@ func (s *stream) refuseAction(action, child string) error {
 	return &failure{Code: codeInput, Message: fmt.Sprintf("%s may delete or change rows of %q, because PRAGMA foreign_keys=off "+
 		"lasts only until its stream is closed; the statement was not executed: send the pragma in one request with it, or "+
 		"repeat it after `rsqld set %s=off` (to repeat a rebuild, first drop its new table); if the rows should change, "+
-		"send PRAGMA foreign_keys=on", action, child, engine.ForeignKeysSetting(s.conn.Database()))}
+		"send PRAGMA foreign_keys=on", action, child, model.ForeignKeysSetting(s.conn.Database()))}
 }

@@ -13,7 +13,8 @@ import (
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/dump"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/restorefile"
 	"github.com/rsqld/rsqld/db/restore"
 	"github.com/rsqld/rsqld/db/userfile"
 )
@@ -94,10 +95,10 @@ func (c *call) restore(body io.Reader) error {
 	if err := receive(source, body); err != nil {
 		return err
 	}
-	options := engine.RestoreOptions{Database: c.conn.Database()}
+	options := restorefile.RestoreOptions{Database: c.conn.Database()}
 	file, err := options.Prepare(c.ctx, source, filepath.Join(dir, "prepared.sqlite"))
 	if err != nil {
-		if errors.Is(err, engine.ErrNotRestorable) {
+		if errors.Is(err, model.ErrNotRestorable) {
 			err = badRequest(err)
 		}
 		return err

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
@@ -20,7 +20,7 @@ func (ch *Checker) Audit(a *Account, remote, database, action, subject string, i
 	if subject != "" {
 		attributes = append(attributes, "subject", fault.ValidText(subject, fault.MaxLogged))
 	}
-	if database != "" && database != engine.DefaultDatabase {
+	if database != "" && database != model.DefaultDatabase {
 		attributes = append(attributes, "database", database)
 	}
 	if index != 0 {

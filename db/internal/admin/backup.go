@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/dump"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/session"
@@ -208,9 +209,9 @@ func (x *export) clientError(ctx context.Context, what string, err error) *fault
 		return x.out.Err
 	case ctx.Err() != nil:
 		return fault.Ended(ctx)
-	case errors.Is(err, engine.ErrSwitched):
+	case errors.Is(err, model.ErrSwitched):
 		return fault.Busy(err.Error())
-	case errors.Is(err, engine.ErrClosed):
+	case errors.Is(err, model.ErrClosed):
 		return fault.ShuttingDown()
 	case errors.Is(err, engine.ErrQuarantined):
 		return fault.Quarantined(err)

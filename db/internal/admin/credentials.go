@@ -10,7 +10,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/control"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/rows"
@@ -94,7 +94,7 @@ func (c *caller) issueToken(
 
 // userToken is a stored token with the hash of its secret.
 type userToken struct {
-	engine.UserToken
+	system.UserToken
 	hash [32]byte
 }
 
@@ -104,7 +104,7 @@ func (t userToken) id() string { return hex.EncodeToString(t.hash[:6]) }
 func (ad *Admin) tokensOf(name string) (list []userToken, failed *fault.Error) {
 	users := ad.engine.Users()
 	if _, known := users.Get(name); !known {
-		return nil, fault.Protocol("user %q: %v", name, engine.ErrUserUnknown)
+		return nil, fault.Protocol("user %q: %v", name, model.ErrUserUnknown)
 	}
 	for hash, t := range users.Tokens() {
 		if t.User == name && !system.IsRevoked(t.Expires) {

@@ -8,7 +8,7 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/rows"
@@ -19,7 +19,7 @@ import (
 // listDatabases implements the verb that lists the databases, and for a bound user only its own, without its load. It needs no quorum.
 func (c *caller) listDatabases(ctx context.Context, _ raft.Term, _ []string) (*session.Table, *fault.Error) {
 	ad := c.admin
-	var work map[engine.DatabaseID]measure.Work
+	var work map[model.DatabaseID]measure.Work
 	if !c.bound {
 		work = ad.clusterWork(ctx)
 	}
@@ -43,7 +43,7 @@ func (c *caller) listDatabases(ctx context.Context, _ raft.Term, _ []string) (*s
 	return rows.Encode(list...), nil
 }
 
-func keyOf(d engine.Database) control.DatabaseKey {
+func keyOf(d model.Database) control.DatabaseKey {
 	return control.DatabaseKey{Name: d.Name, ID: uint64(d.ID)}
 }
 
@@ -68,13 +68,13 @@ func parseDatabaseRequest(args []string) (r databaseRequest, err error) {
 	switch {
 	case err != nil:
 		return r, err
-	case r.action == "drop" && r.name == engine.DefaultDatabase:
+	case r.action == "drop" && r.name == model.DefaultDatabase:
 		return r, errors.New(`the database "default" cannot be dropped, because it contains the members, users and ` +
 			`settings: drop its tables instead`)
 	case r.From != "":
-		err = engine.CheckDatabaseName(r.From)
+		err = model.CheckDatabaseName(r.From)
 	}
-	return r, cmp.Or(engine.CheckDatabaseName(r.name), err)
+	return r, cmp.Or(model.CheckDatabaseName(r.name), err)
 }
 
 // database implements the verb that creates, drops and limits databases.
@@ -93,14 +93,14 @@ func (c *caller) database(ctx context.Context, term raft.Term, args []string) (*
 	case r.action == "limit":
 		d.MaxBytes = r.MaxBytes
 		return c.admin.limitDatabase(ctx, term, d)
-	case r.ID != 0 && engine.DatabaseID(r.ID) != d.ID:
+	case r.ID != 0 && model.DatabaseID(r.ID) != d.ID:
 		return nil, fault.NoDatabase("the database %q has the id %d, not %d, so it was not dropped: `rsqld database list` shows the databases", d.Name, d.ID, r.ID)
 	}
 	return c.admin.dropDatabase(ctx, term, d)
 }
 
 func (ad *Admin) createDatabase(ctx context.Context, term raft.Term, r databaseRequest) (*session.Table, *fault.Error) {
-	var id engine.DatabaseID
+	var id model.DatabaseID
 	var failed *fault.Error
 	if r.From == "" {
 		id, failed = ad.stores.Create(ctx, term, &commandpb.CreateDatabase{Name: r.name, MaxBytes: r.MaxBytes})
@@ -113,7 +113,7 @@ func (ad *Admin) createDatabase(ctx context.Context, term raft.Term, r databaseR
 }
 
 // dropDatabase drops a database. The result contains the number of users that were removed with it.
-func (ad *Admin) dropDatabase(ctx context.Context, term raft.Term, d engine.Database) (*session.Table, *fault.Error) {
+func (ad *Admin) dropDatabase(ctx context.Context, term raft.Term, d model.Database) (*session.Table, *fault.Error) {
 	type dropped struct {
 		control.DatabaseKey
 		Users int `column:"users"`
@@ -123,7 +123,7 @@ func (ad *Admin) dropDatabase(ctx context.Context, term raft.Term, d engine.Data
 }
 
 // limitDatabase stores d.MaxBytes. The result contains the limit that applies afterwards.
-func (ad *Admin) limitDatabase(ctx context.Context, term raft.Term, d engine.Database) (*session.Table, *fault.Error) {
+func (ad *Admin) limitDatabase(ctx context.Context, term raft.Term, d model.Database) (*session.Table, *fault.Error) {
 	failed := ad.stores.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_LimitDatabase{
 		LimitDatabase: &commandpb.LimitDatabase{Id: uint64(d.ID), MaxBytes: d.MaxBytes}}})
 	type limit struct {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/share"
 )
 
@@ -25,8 +25,8 @@ func FuzzDatabaseRequest(f *testing.F) {
 		if len(args) == 3 && r.From == "" {
 			spelled, err = strconv.ParseInt(args[2][strings.Index(args[2], "=")+1:], 10, 64)
 		}
-		if err != nil || r.MaxBytes+int64(r.ID) != spelled || spelled < 0 || engine.CheckDatabaseName(r.name) != nil ||
-			r.action == "drop" && (r.name == engine.DefaultDatabase || len(args) == 3 && r.ID == 0) {
+		if err != nil || r.MaxBytes+int64(r.ID) != spelled || spelled < 0 || model.CheckDatabaseName(r.name) != nil ||
+			r.action == "drop" && (r.name == model.DefaultDatabase || len(args) == 3 && r.ID == 0) {
 			t.Errorf("%q is parsed as %+v", line, r)
 		}
 	})
@@ -36,7 +36,7 @@ func FuzzDatabaseRequest(f *testing.F) {
 func TestExportSlots(t *testing.T) {
 	slots := newExportSlots()
 	var release func()
-	for id := range engine.DatabaseID(maxSharedExports) {
+	for id := range model.DatabaseID(maxSharedExports) {
 		slot := exportSlot{database: id, admin: true, bound: true}
 		if release, _ = slots.take(slot); release == nil {
 			t.Fatalf("database %d has no slot", id)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/rows"
@@ -16,10 +16,10 @@ import (
 )
 
 type databaseLoad struct {
-	ID     engine.DatabaseID `column:"id"`
-	Reads  int64             `column:"reads"`
-	Writes int64             `column:"writes"`
-	Time   time.Duration     `column:"nanoseconds"`
+	ID     model.DatabaseID `column:"id"`
+	Reads  int64            `column:"reads"`
+	Writes int64            `column:"writes"`
+	Time   time.Duration    `column:"nanoseconds"`
 }
 
 // load implements the verb by which a peer asks what this node has executed in each database.
@@ -33,7 +33,7 @@ func (c *caller) load(context.Context, raft.Term, []string) (*session.Table, *fa
 
 // clusterWork returns what the members have executed in each database since they started. It omits those that do not answer, or
 // whose programs do not know the verb.
-func (ad *Admin) clusterWork(ctx context.Context) map[engine.DatabaseID]measure.Work {
+func (ad *Admin) clusterWork(ctx context.Context) map[model.DatabaseID]measure.Work {
 	ctx, cancel := context.WithTimeout(ctx, ad.cluster.AnswerTimeout(cluster.QueryTimeout))
 	defer cancel()
 	answers := task.InParallel(ad.cluster.Members(), func(m cluster.Member) (list []databaseLoad) {

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/session"
@@ -174,7 +174,7 @@ func (c *caller) unindexedKeys(ctx context.Context, database string) (list []exp
 func readRows[T any](ctx context.Context, c *caller, database, query string) ([]T, error) {
 	d, known := c.admin.databases.Lookup(database)
 	if !known || c.bound && d.ID != c.session.Database().ID {
-		return nil, engine.ErrNoDatabase
+		return nil, model.ErrNoDatabase
 	}
 	e, err := c.admin.databases.Engine(d.ID)
 	if err != nil {
@@ -186,13 +186,13 @@ func readRows[T any](ctx context.Context, c *caller, database, query string) ([]
 	return sink.list, err
 }
 
-// structSink implements engine.Sink.
+// structSink implements read.Sink.
 type structSink[T any] struct {
 	columns []string
 	list    []T
 }
 
-func (s *structSink[T]) Columns(columns []engine.Column) error {
+func (s *structSink[T]) Columns(columns []model.Column) error {
 	for _, column := range columns {
 		s.columns = append(s.columns, column.Name)
 	}

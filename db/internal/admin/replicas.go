@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"sync/atomic"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/heal"
 	"github.com/rsqld/rsqld/db/internal/rows"
@@ -111,10 +111,10 @@ func (c *caller) extent(context.Context, raft.Term, []string) (*session.Table, *
 func (c *caller) copyDatabase(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
 	database, err := strconv.ParseUint(args[0], 10, 63)
 	index, other := strconv.ParseUint(args[1], 10, 63)
-	if err != nil || other != nil || database == uint64(engine.DefaultID) {
+	if err != nil || other != nil || database == uint64(model.DefaultID) {
 		return fault.Frame(id, fault.Protocol("%.64q are not the id of a named database and an index", args))
 	}
-	image, failed := c.admin.healer.CopyOf(ctx, engine.DatabaseID(database), raft.Index(index))
+	image, failed := c.admin.healer.CopyOf(ctx, model.DatabaseID(database), raft.Index(index))
 	if failed != nil {
 		return fault.Frame(id, failed)
 	}

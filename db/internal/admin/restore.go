@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/session"
@@ -101,7 +101,7 @@ func (c *caller) leadRestore(ctx context.Context, id uint64, term raft.Term, arg
 	}
 	u := c.session.Engine().Upload()
 	if !f.Matches(u) || !u.Whole() {
-		failed := fault.Protocol("%v", engine.ErrNoUpload)
+		failed := fault.Protocol("%v", model.ErrNoUpload)
 		failed.Unchanged = true
 		return nil, failed
 	}

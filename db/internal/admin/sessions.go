@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/session"
@@ -70,7 +70,7 @@ func mergeSessions(parts []session.Activity) (list []listedSession) {
 		if s.Relayed && s.Gate == "" { // a peer's own request, or the rest of one whose client is not listed
 			continue
 		}
-		database := cmp.Or(s.Database, engine.DefaultDatabase)
+		database := cmp.Or(s.Database, model.DefaultDatabase)
 		blocker := byID[s.BlockedBy].Statement
 		list = append(list, listedSession{s.Summary, database, s.WaitsFor, s.BlockedBy, blocker, s.Progress})
 	}

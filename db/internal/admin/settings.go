@@ -9,7 +9,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/control"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/session"
@@ -27,9 +27,9 @@ func (c *caller) set(ctx context.Context, term raft.Term, args []string) (*sessi
 		}
 		settings[name] = value
 	}
-	settings, err := engine.SettingsInBytes(settings)
+	settings, err := model.SettingsInBytes(settings)
 	if err == nil {
-		err = engine.CheckSettingChanges(settings)
+		err = model.CheckSettingChanges(settings)
 	}
 	if err != nil {
 		return nil, fault.Protocol("%v", err)

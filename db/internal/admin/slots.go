@@ -3,7 +3,7 @@ package admin
 import (
 	"sync"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/share"
 )
@@ -14,7 +14,7 @@ const maxSharedExports = 8
 // exportSlot is the place of one backup or dump. Each needs as much disk space as its database, so a user has one for each database.
 // Unbound administrators have one together, outside of the pool, so that no user with fewer rights can prevent a backup.
 type exportSlot struct {
-	database     engine.DatabaseID
+	database     model.DatabaseID
 	user         share.User
 	admin, bound bool
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/session"
@@ -59,7 +59,7 @@ func (c *caller) top(ctx context.Context, args []string) (list, absent []topStat
 		return nil, nil, failed
 	}
 	selected := fmt.Sprint(uint64(c.session.Database().ID))
-	if !c.bound && c.session.Database().ID == engine.DefaultID {
+	if !c.bound && c.session.Database().ID == model.DefaultID {
 		selected = allDatabases
 	}
 	answers := askAll(ctx, ad, func() []statementCost { return ad.costs(selected, interval) },
@@ -76,7 +76,7 @@ func (c *caller) top(ctx context.Context, args []string) (list, absent []topStat
 			absent = append(absent, topStatement{a.Name, statementCost{Statement: "-- " + a.absence()}})
 		}
 		for _, cost := range a.rows {
-			cost.Database = cmp.Or(cost.Database, engine.DefaultDatabase)
+			cost.Database = cmp.Or(cost.Database, model.DefaultDatabase)
 			list = append(list, topStatement{a.Name, cost})
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/report"
 	"github.com/rsqld/rsqld/db/internal/rows"
@@ -71,7 +71,7 @@ func (c *caller) status(context.Context, raft.Term, []string) (*session.Table, *
 		addUnbound(fmt.Sprint("warning.", i+1), w.Text)
 	}
 	for name, value := range ad.engine.DatabaseSettings() {
-		if !c.bound || slices.Contains(engine.SettingsOf(c.session.Database().Name), name) {
+		if !c.bound || slices.Contains(model.SettingsOf(c.session.Database().Name), name) {
 			status.Settings[name] = value
 		}
 	}

@@ -11,7 +11,8 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/control"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/session"
@@ -23,8 +24,8 @@ import (
 // Join tokens admit nodes. There are two kinds:
 //
 //   - The standing token admits any number of nodes. The first node writes it to its data directory, so that a new
-//     cluster can be built easily. It expires engine.StandingLifetime after the cluster has reached
-//     engine.StandingVoters voters.
+//     cluster can be built easily. It expires system.StandingLifetime after the cluster has reached
+//     system.StandingVoters voters.
 //   - Every other token admits one node within its lifetime, by default tokenLifetime.
 //
 // The cluster stores only what is needed to verify a token, not the token itself. The leader decides each join, so that
@@ -77,8 +78,8 @@ func (c *caller) mintToken(ctx context.Context, term raft.Term, minted *commandp
 	case lifetime != 0:
 	case !minted.Standing:
 		lifetime = tokenLifetime
-	case len(c.admin.replica.Status().Configuration.Voters) >= engine.StandingVoters:
-		lifetime = engine.StandingLifetime
+	case len(c.admin.replica.Status().Configuration.Voters) >= system.StandingVoters:
+		lifetime = system.StandingLifetime
 	}
 	if lifetime != 0 { // otherwise the token expires after the third voter has joined
 		minted.Expires = c.admin.clock.TokenTime() + int64(lifetime)
@@ -100,7 +101,7 @@ func (c *caller) revokeToken(ctx context.Context, term raft.Term, prefix string)
 	if len(prefix) < minTokenPrefix || strings.Trim(prefix, "0123456789abcdef") != "" { // it may be a secret, so the error does not contain it
 		return nil, fault.Protocol("use at least the first %d digits of a join token's ID: `rsqld token list` shows the IDs", minTokenPrefix)
 	}
-	found := slices.DeleteFunc(c.admin.engine.Tokens(), func(t engine.Token) bool { return !strings.HasPrefix(hex.EncodeToString(t.ID[:]), prefix) })
+	found := slices.DeleteFunc(c.admin.engine.Tokens(), func(t system.Token) bool { return !strings.HasPrefix(hex.EncodeToString(t.ID[:]), prefix) })
 	switch len(found) {
 	case 0:
 		return nil, fault.Protocol("there is no join token %.64q: `rsqld token list` shows the tokens", prefix)
@@ -131,9 +132,9 @@ func (c *caller) listTokens() *session.Table {
 			role = "learner"
 		}
 		switch token.Ended(now) {
-		case engine.ErrTokenExpired:
+		case model.ErrTokenExpired:
 			state = "expired"
-		case engine.ErrTokenUsed:
+		case model.ErrTokenUsed:
 			state = "used up"
 		}
 		if token.Uses != 0 {
@@ -142,7 +143,7 @@ func (c *caller) listTokens() *session.Table {
 		if maker == "" {
 			maker = "the first node"
 		}
-		expires := fmt.Sprintf("%.0fh after voter %d", engine.StandingLifetime.Hours(), engine.StandingVoters)
+		expires := fmt.Sprintf("%.0fh after voter %d", system.StandingLifetime.Hours(), system.StandingVoters)
 		if token.Expires != 0 {
 			expires = time.Unix(0, token.Expires).UTC().Format(time.RFC3339)
 		}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/control"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/db/internal/session"
@@ -26,7 +26,7 @@ func (c *caller) user(ctx context.Context, term raft.Term, args []string) (*sess
 		err = identity.CheckName(name)
 	}
 	if err == nil && binding(o) != "" {
-		err = engine.CheckDatabaseName(o.Database)
+		err = model.CheckDatabaseName(o.Database)
 	}
 	if err == nil && action == "token" && o.Certificate {
 		err = o.CheckCertificate(name, c.listUsers(), c.admin.clock.Now())
@@ -47,7 +47,7 @@ func (c *caller) user(ctx context.Context, term raft.Term, args []string) (*sess
 		return c.listUserTokens(name)
 	case "add":
 		change.Action = commandpb.SetUser_ACTION_CREATE
-		change.User.Role, change.User.Database = cmp.Or(storedRole(o.Role), engine.RoleWrite), binding(o)
+		change.User.Role, change.User.Database = cmp.Or(storedRole(o.Role), model.RoleWrite), binding(o)
 		if binding(o) != "" {
 			if _, failed := c.admin.sessions.Find(ctx, o.Database); failed != nil {
 				return nil, failed
@@ -105,7 +105,7 @@ func (ad *Admin) describeExpiry(expires int64) (text string, passed bool) {
 	return end.UTC().Format(time.RFC3339), !ad.clock.Now().Before(end)
 }
 
-func (c *caller) proposeUser(ctx context.Context, term raft.Term, change *commandpb.SetUser) (*engine.Result, *fault.Error) {
+func (c *caller) proposeUser(ctx context.Context, term raft.Term, change *commandpb.SetUser) (*model.Result, *fault.Error) {
 	// Whoever has the files of a voter remains an administrator without a user.
 	if endsAdministration(change) && c.session.Account.Fixed == 0 {
 		c.admin.changingUsers.Lock()
@@ -116,7 +116,7 @@ func (c *caller) proposeUser(ctx context.Context, term raft.Term, change *comman
 	}
 	command := &commandpb.Command{Body: &commandpb.Command_SetUser{SetUser: change}}
 	result, failed := c.admin.stores.Propose(ctx, term, command)
-	if failed == nil && errors.Is(result.Err, engine.ErrUserExists) {
+	if failed == nil && errors.Is(result.Err, model.ErrUserExists) {
 		return nil, fault.Exists("%v", result.Err)
 	}
 	return fault.Succeeded(result, failed)
@@ -125,14 +125,14 @@ func (c *caller) proposeUser(ctx context.Context, term raft.Term, change *comman
 // endsAdministration reports whether an existing user is no administrator after a change.
 func endsAdministration(change *commandpb.SetUser) bool {
 	return change.Action == commandpb.SetUser_ACTION_REMOVE ||
-		change.Action == commandpb.SetUser_ACTION_CHANGE && (change.User.Disabled || change.User.Role < engine.RoleAdmin)
+		change.Action == commandpb.SetUser_ACTION_CHANGE && (change.User.Disabled || change.User.Role < model.RoleAdmin)
 }
 
 // administrators returns the names of the unbound users who have the role admin now.
 func (ad *Admin) administrators() (names []string) {
 	now := ad.clock.Now().UnixNano()
 	for _, u := range ad.engine.Users().All() {
-		if u.Role == engine.RoleAdmin && u.Database == "" && !u.Disabled && (u.Expires == 0 || now < u.Expires) {
+		if u.Role == model.RoleAdmin && u.Database == "" && !u.Disabled && (u.Expires == 0 || now < u.Expires) {
 			names = append(names, u.Name)
 		}
 	}
@@ -145,7 +145,7 @@ func (c *caller) changeUser(
 ) (*session.Table, *fault.Error) {
 	user, known := c.admin.engine.Users().Get(change.User.Name)
 	if !known {
-		return nil, fault.Protocol("user %q: %v", change.User.Name, engine.ErrUserUnknown)
+		return nil, fault.Protocol("user %q: %v", change.User.Name, model.ErrUserUnknown)
 	}
 	made, failed := c.admin.clock.Stamp()
 	if failed != nil {

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/db/control"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/raft"
@@ -156,7 +156,7 @@ func Greet(stream Frames, hello *sqlpb.Hello) error {
 		return &fault.Error{Class: refused.Class, Retry: refused.Retry, Message: refused.Message}
 	case welcome == nil:
 		return fmt.Errorf("the answer to Hello is a %T", answer.Frame)
-	case hello.Database != "" && hello.Database != cmp.Or(welcome.Database, engine.DefaultDatabase):
+	case hello.Database != "" && hello.Database != cmp.Or(welcome.Database, model.DefaultDatabase):
 		return fmt.Errorf("its program does not know named databases such as %q: upgrade it", hello.Database)
 	}
 	return nil

@@ -3,13 +3,12 @@ package cluster
 import (
 	"slices"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // Versions are the execution versions that a program contains, in increasing order.
-type Versions []engine.Version
+type Versions []model.Version
 
 // Executions returns the execution versions of this program for the peers, each in all its variants.
 //
@@ -26,8 +25,8 @@ func (vs Versions) Executions() (list []*sqlpb.Execution) {
 }
 
 // Number returns the version with a number if this program contains it.
-func (vs Versions) Number(number uint32) (v engine.Version, exists bool) {
-	i := slices.IndexFunc(vs, func(v engine.Version) bool { return v.Number == number })
+func (vs Versions) Number(number uint32) (v model.Version, exists bool) {
+	i := slices.IndexFunc(vs, func(v model.Version) bool { return v.Number == number })
 	if i < 0 {
 		return v, false
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/policy"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/quorum"
@@ -15,7 +15,7 @@ import (
 
 // A cluster with full disks must still delete rows, elect leaders and change its members. Each node therefore reserves a
 // part of its disk (Config.DiskReserve). The leader proposes a write only if a majority of the voters has free space besides
-// the reserve. Statements that only delete may use the reserve (engine.OnlyDeletes), and so may all
+// the reserve. Statements that only delete may use the reserve (policy.OnlyDeletes), and so may all
 // commands that are not SQL.
 //
 // A write of a few bytes can change many pages. If the largest ordinary script (sql.light_bytes) might not fit, the leader
@@ -41,7 +41,7 @@ const (
 func UsesReserve(c *commandpb.Command) bool {
 	switch c.Body.(type) {
 	case *commandpb.Command_Script, *commandpb.Command_Transaction:
-		return engine.OnlyDeletes(c)
+		return policy.OnlyDeletes(c)
 	case *commandpb.Command_UploadPart:
 		return false
 	}

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/rsqld/rsqld/db/datadir"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 )
 
 // VolumeConfig contains what a Volume depends on.
@@ -38,9 +38,9 @@ func (v *Volume) Space() (free, size int64, err error) {
 	if v.diskSpace != nil {
 		return v.diskSpace()
 	}
-	free, size, err = engine.DiskSpace(v.dir.Path)
+	free, size, err = files.DiskSpace(v.dir.Path)
 	for _, part := range []string{"db", "wal"} { // they may be links to other disks
-		f, s, failed := engine.DiskSpace(v.dir.File(part))
+		f, s, failed := files.DiskSpace(v.dir.File(part))
 		if errors.Is(failed, fs.ErrNotExist) {
 			continue // the node is new
 		}
@@ -52,7 +52,7 @@ func (v *Volume) Space() (free, size int64, err error) {
 // LacksSpace reports whether a full disk caused an error of this node. SQLite reports some of these errors differently, such
 // as that it cannot create a file, or extend the index of its write-ahead log.
 func (v *Volume) LacksSpace(err error) bool {
-	if err == nil || engine.Full(err) {
+	if err == nil || files.Full(err) {
 		return err != nil
 	}
 	free, _, unknown := v.Space()

@@ -13,7 +13,7 @@ import (
 // Statements that are shorter than the interval of the progress callback count too.
 func TestShortStatementsCount(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	l.must(e, "create table t(a)")
 	const inserts, leastSteps = 1000, 5 // of each: it begins, opens the table, makes a rowid and a record, and inserts it
 	before := e.WriterSteps()
@@ -48,7 +48,7 @@ func TestStalled(t *testing.T) {
 // The writer counts as computing while it compiles or runs a statement of an entry, and not afterwards.
 func TestStatementsAreRunning(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	l.must(e, "create table t(a)")
 	w, a := writerOf(e), &e.activity
 	var compiles, runs bool

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -19,7 +21,7 @@ func TestAlterRebuildsIndex(t *testing.T) {
 		{"a, b", `(a + true)`, `rename b to "true"`},
 		{`a, "true" default 0`, `(a) where true`, `drop column "true"`},
 	} {
-		for version, intact := range map[uint32]bool{3: false, NewestVersion: true} {
+		for version, intact := range map[uint32]bool{3: false, model.NewestVersion: true} {
 			l, e := openAt(t, version)
 			l.must(e, "create table t("+test.columns+"); insert into t(a) values(1); create index i on t"+test.index)
 			l.must(e, "alter table main.t "+test.alter)
@@ -33,12 +35,12 @@ func TestAlterRebuildsIndex(t *testing.T) {
 // The ALTER fails and changes nothing if the index cannot be rebuilt.
 func TestAlterCannotRebuild(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	l.must(e, `create table t(a); create unique index i on t(a) where "gone" is null; insert into t values(1), (1)`)
 	if r := l.run(e, "alter table t add gone"); r.Code != sqlite.CodeConstraint {
 		t.Errorf("the entry returns %v", r.Err)
 	}
-	if _, err := l.begin(e).try("alter table t add gone"); !errors.Is(err, ErrTransactionOver) {
+	if _, err := l.begin(e).try("alter table t add gone"); !errors.Is(err, model.ErrTransactionOver) {
 		t.Errorf("in a transaction it returns %v", err)
 	}
 	if got := rowsOf(t, e, "select *, (select * from pragma_integrity_check) from t"); got != "1|ok 1|ok" {
@@ -50,7 +52,7 @@ func TestAlterCannotRebuild(t *testing.T) {
 func TestAlterKeepsExpressions(t *testing.T) {
 	t.Parallel()
 	for _, columns := range []string{`a check(a in ("new", "done"))`, `a, b as (a = "done") stored`, `a, b as (a = "done"), unique(b)`} {
-		l, e := openAt(t, NewestVersion)
+		l, e := openAt(t, model.NewestVersion)
 		l.must(e, "create table t("+columns+"); insert into t(a) values('done')")
 		x := l.begin(e)
 		if _, err := x.try("alter table t add column done"); err == nil || x.Err() != nil || !strings.Contains(err.Error(), "RENAME c TO c") {
@@ -64,7 +66,7 @@ func TestAlterKeepsExpressions(t *testing.T) {
 		}
 	}
 	// These names are not texts.
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	l.must(e, `create table t(a default "b" check(case when "t"."a" collate "nocase" then cast("lower"(a) as "text") end is not 'b'))`)
 	for _, name := range []string{"b", "t", "nocase", "lower", "text", "end"} {
 		l.must(e, `alter table t add "`+name+`"`)
@@ -74,7 +76,7 @@ func TestAlterKeepsExpressions(t *testing.T) {
 // A column of a CHECK cannot get a name that means the time there, unless it is quoted.
 func TestRenameToKeyword(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	l.must(e, "create table t(A check(A = 7), b)")
 	if r := l.run(e, "alter table t rename a to Current_Date"); r.Err == nil || !strings.Contains(r.Err.Error(), "double quotes") {
 		t.Errorf("the ALTER returns %v", r.Err)
@@ -85,7 +87,7 @@ func TestRenameToKeyword(t *testing.T) {
 // SQLite lets ADD COLUMN store NULL in a column that forbids it. That is no damage.
 func TestNullInAddedColumn(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	l.must(e, "create table t(a); insert into t values(1); alter table t add b not null default -null")
 	b, err := e.Backup(t.Context(), func(BackupState) {})
 	noError(t, err)
@@ -98,7 +100,7 @@ func TestNullInAddedColumn(t *testing.T) {
 func TestCheckBesideColumnFalse(t *testing.T) {
 	t.Parallel()
 	for _, add := range []string{"alter table t add check(a < 5)", "alter table main.T add constraint small check(a < 5)"} {
-		l, e := openAt(t, NewestVersion)
+		l, e := openAt(t, model.NewestVersion)
 		l.must(e, "create table t(a, [False]); insert into t(a) values (5)")
 		for _, step := range []struct{ text, want string }{
 			{add, "rename the column"},
@@ -120,13 +122,13 @@ func TestCheckBesideColumnFalse(t *testing.T) {
 func TestAddedExpressionThatFails(t *testing.T) {
 	t.Parallel()
 	for add, want := range map[string]string{"check(a > date('now'))": "date() in a CHECK", "b text as (a ->> 'b')": "malformed JSON"} {
-		l, e := openAt(t, NewestVersion)
+		l, e := openAt(t, model.NewestVersion)
 		l.must(e, "create table t(a unique); insert into t values('x'); alter table t add "+add)
 		b, err := e.Backup(t.Context(), func(BackupState) {})
 		noError(t, err)
 		if noError(t, b.Close()); len(b.Warnings) != 1 || !strings.Contains(b.Warnings[0], want) {
 			t.Errorf("%s: the warnings are %q", add, b.Warnings)
 		}
-		noError(t, Check(copyFiles(t, e).Dir))
+		noError(t, files.Check(copyFiles(t, e).Dir))
 	}
 }

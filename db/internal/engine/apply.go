@@ -45,7 +45,7 @@ func (e *Engine) applyDecoded(entries []model.Entry, stop error) ([]raft.Result,
 				return err
 			}
 		}
-		err := e.applyAll(h, entries, expired, func(batch []raft.Result, _ []Chain) {
+		err := e.applyAll(h, entries, expired, func(batch []raft.Result, _ []model.Chain) {
 			results = append(results, batch...)
 		})
 		if err != nil || len(results) < len(entries) {
@@ -58,7 +58,7 @@ func (e *Engine) applyDecoded(entries []model.Entry, stop error) ([]raft.Result,
 
 // applyOwn applies entries that a Set has selected for this database, whose preceding entry has the index after. It
 // calls done for each batch, and not at all if the file already has the first entry.
-func (e *Engine) applyOwn(after raft.Index, entries []model.Entry, done func([]raft.Result, []Chain)) error {
+func (e *Engine) applyOwn(after raft.Index, entries []model.Entry, done func([]raft.Result, []model.Chain)) error {
 	return e.asApplier(entries, func(h *txn.Hold, expired func() bool) error {
 		switch applied := e.Applied(); {
 		case applied >= entries[0].ID.Index:
@@ -80,7 +80,7 @@ func (e *Engine) asApplier(entries []model.Entry, f func(h *txn.Hold, expired fu
 			err = e.panicked(e.State().Base.Applied, value)
 			h.Abandon()
 		}
-		e.guard.starved = err != nil && Full(err)
+		e.guard.starved = err != nil && files.Full(err)
 	}()
 	began := time.Now()
 	e.activity.begin(began)
@@ -103,7 +103,7 @@ func (e *Engine) asApplier(entries []model.Entry, f func(h *txn.Hold, expired fu
 // applyAll applies entries until expired is true. It calls done with the results of each committed batch, and with the
 // result chain after each of its entries.
 func (e *Engine) applyAll(
-	h *txn.Hold, entries []model.Entry, expired func() bool, done func([]raft.Result, []Chain),
+	h *txn.Hold, entries []model.Entry, expired func() bool, done func([]raft.Result, []model.Chain),
 ) error {
 	for len(entries) > 0 {
 		e.expected.horizon.Store(uint64(entries[len(entries)-1].ID.Index))
@@ -119,7 +119,7 @@ func (e *Engine) applyAll(
 
 // applyNext applies a restore or a batch at the beginning of entries. Its results are committed, also if it returns an
 // error. It returns neither if the entries must be tried again.
-func (e *Engine) applyNext(h *txn.Hold, entries []model.Entry, expired func() bool) ([]raft.Result, []Chain, error) {
+func (e *Engine) applyNext(h *txn.Hold, entries []model.Entry, expired func() bool) ([]raft.Result, []model.Chain, error) {
 	first := &entries[0]
 	if err := e.checkVersion(first); err != nil {
 		return nil, nil, fmt.Errorf("entry %v cannot be applied: %w", first.ID, err)
@@ -133,7 +133,7 @@ func (e *Engine) applyNext(h *txn.Hold, entries []model.Entry, expired func() bo
 		if err != nil {
 			return nil, nil, e.rollBack(h, entries[:1], err)
 		}
-		return []raft.Result{r}, []Chain{e.Chain()}, nil
+		return []raft.Result{r}, []model.Chain{e.Chain()}, nil
 	}
 	if first.ID.Index <= e.suspicion.through {
 		entries = entries[:1]
@@ -174,9 +174,9 @@ func (e *Engine) rollBack(h *txn.Hold, batch []model.Entry, err error) error {
 	err = h.Writer().Explain(err)
 	h.Abandon()
 	if e.activity.Halted.Load() {
-		return ErrClosed
+		return model.ErrClosed
 	}
-	if _, inDoubt := errors.AsType[*DoubtError](err); inDoubt || model.Environmental(err) || Full(err) {
+	if _, inDoubt := errors.AsType[*DoubtError](err); inDoubt || model.Environmental(err) || files.Full(err) {
 		return err
 	}
 	if failed := e.reopen(h); failed != nil {
@@ -203,5 +203,5 @@ func (e *Engine) attempt(entry raft.EntryID, f func() error) (err error) {
 func (e *Engine) panicked(entry raft.EntryID, value any) error {
 	e.log.Error("applying an entry panicked",
 		"index", entry.Index, "term", entry.Term, "panic", value, "stack", string(debug.Stack()))
-	return &PanicError{Entry: entry, Value: value}
+	return &model.PanicError{Entry: entry, Value: value}
 }

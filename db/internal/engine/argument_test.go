@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -66,10 +67,10 @@ func TestArgumentTypes(t *testing.T) {
 			}
 		}
 		var read, selected packedRows
-		if _, err := e.Query(t.Context(), SessionValues{}, "select v from t where name = ?", row(text(name)), &read); err != nil {
+		if _, err := e.Query(t.Context(), model.SessionValues{}, "select v from t where name = ?", row(text(name)), &read); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := e.Query(t.Context(), SessionValues{}, "select ?", row(test.arg), &selected); err != nil {
+		if _, err := e.Query(t.Context(), model.SessionValues{}, "select ?", row(test.arg), &selected); err != nil {
 			t.Fatal(err)
 		}
 		got["read"], got["selected"] = read, selected
@@ -84,7 +85,7 @@ func TestArgumentTypes(t *testing.T) {
 // packedRows is a Sink that keeps rows as they come.
 type packedRows []byte
 
-func (*packedRows) Columns([]Column) error { return nil }
+func (*packedRows) Columns([]model.Column) error { return nil }
 
 func (s *packedRows) Row(packed []byte) error {
 	*s = append(*s, packed...)
@@ -135,7 +136,7 @@ func TestArguments(t *testing.T) {
 		l.must(e, "delete from t")
 		l.statement(test.sql, test.args...)
 		r := l.apply(e)[0]
-		var wrong *ArgumentError
+		var wrong *model.ArgumentError
 		if errors.As(r.Err, &wrong) {
 			if !strings.Contains(r.Err.Error(), test.want) || r.Code != sqlite.CodeRange {
 				t.Errorf("%q: got %v (code %d), want %q", test.sql, r.Err, r.Code, test.want)
@@ -151,7 +152,7 @@ func TestArguments(t *testing.T) {
 func checkSplit(t *testing.T, e *Engine, sql string, given []argument, want string) {
 	t.Helper()
 	var values []string
-	args := NewArguments(withArguments(sql, given...))
+	args := model.NewArguments(withArguments(sql, given...))
 	for rest := sql; rest != ""; {
 		piece, after, err := e.Next(t.Context(), rest)
 		if err != nil {
@@ -179,7 +180,7 @@ func checkSplit(t *testing.T, e *Engine, sql string, given []argument, want stri
 // An entry with malformed arguments fails, with the same result on all replicas, and the entries after it are applied. So do reads.
 func TestMalformedArguments(t *testing.T) {
 	t.Parallel()
-	var chains []Chain
+	var chains []model.Chain
 	for range 2 {
 		e := openEngine(t, Config{})
 		l := newLog(t)
@@ -192,11 +193,11 @@ func TestMalformedArguments(t *testing.T) {
 			{Sql: "insert into t values(1, 2); insert into t values(?, 2)", Args: []byte{1}},
 		} {
 			l.command(&commandpb.Command{Body: &commandpb.Command_Script{Script: &commandpb.Script{Statements: []*sqlpb.Statement{s}}}})
-			if r := l.apply(e)[0]; !errors.As(r.Err, new(*ArgumentError)) || r.Code != sqlite.CodeRange {
+			if r := l.apply(e)[0]; !errors.As(r.Err, new(*model.ArgumentError)) || r.Code != sqlite.CodeRange {
 				t.Errorf("%v: %v (code %d)", s, r.Err, r.Code)
 			}
 		}
-		if _, err := e.Query(t.Context(), SessionValues{}, "select ?", []byte{9}, new(rows)); !errors.As(err, new(*ArgumentError)) {
+		if _, err := e.Query(t.Context(), model.SessionValues{}, "select ?", []byte{9}, new(rows)); !errors.As(err, new(*model.ArgumentError)) {
 			t.Errorf("a read: %v", err)
 		}
 		l.must(e, "insert into t values(1, 2)")

@@ -7,26 +7,27 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
 
-func (l *log) trust(e *Engine, number uint64, request string) *Result {
+func (l *log) trust(e *Engine, number uint64, request string) *model.Result {
 	l.t.Helper()
 	l.command(&commandpb.Command{Body: &commandpb.Command_TrustAuthority{TrustAuthority: &commandpb.TrustAuthority{Authority: &commandpb.Authority{
 		Number: number, Certificate: fmt.Appendf(nil, "authority %d", number), Bridge: []byte("bridge"), Request: fmt.Appendf(nil, "%-16s", request)}}}})
 	return l.apply(e)[0]
 }
 
-func (l *log) retire(e *Engine, successor uint64, force bool) *Result {
+func (l *log) retire(e *Engine, successor uint64, force bool) *model.Result {
 	l.t.Helper()
 	l.command(&commandpb.Command{Body: &commandpb.Command_RetireAuthority{RetireAuthority: &commandpb.RetireAuthority{Successor: successor, Force: force}}})
 	return l.apply(e)[0]
 }
 
 // issue adds a credential of a user: a token, or a certificate if token is empty.
-func (l *log) issue(e *Engine, action commandpb.SetUser_Action, user, token, label string) *Result {
+func (l *log) issue(e *Engine, action commandpb.SetUser_Action, user, token, label string) *model.Result {
 	l.t.Helper()
-	change := &commandpb.SetUser{Action: action, User: &commandpb.User{Name: user, Role: RoleWrite}, Certificate: token == ""}
+	change := &commandpb.SetUser{Action: action, User: &commandpb.User{Name: user, Role: model.RoleWrite}, Certificate: token == ""}
 	if token != "" {
 		change.Token = &commandpb.UserToken{Hash: fmt.Appendf(nil, "%-32s", token), Label: label}
 	}
@@ -45,22 +46,22 @@ func numbers(e *Engine) (list []uint64) {
 func TestAuthorities(t *testing.T) {
 	t.Parallel()
 	e, l := founded(t)
-	expect := func(what string, r *Result, refusal error, trusted string) {
+	expect := func(what string, r *model.Result, refusal error, trusted string) {
 		t.Helper()
 		if !errors.Is(r.Err, refusal) || fmt.Sprint(numbers(e)) != trusted {
 			t.Errorf("%s: %v, trusted %v; want %v, %s", what, r.Err, numbers(e), refusal, trusted)
 		}
 	}
-	expect("the next but one", l.trust(e, 3, "a"), ErrAuthority, "[1]")
+	expect("the next but one", l.trust(e, 3, "a"), model.ErrAuthority, "[1]")
 	expect("the successor", l.trust(e, 2, "a"), nil, "[2 1]")
 	expect("the same request", l.trust(e, 2, "a"), nil, "[2 1]")
-	expect("a second replacement", l.trust(e, 3, "b"), ErrRotating, "[2 1]")
-	expect("another leader's", l.trust(e, 2, "b"), ErrRotating, "[2 1]")
-	expect("retiring the successor", l.retire(e, 3, true), ErrAuthority, "[2 1]")
+	expect("a second replacement", l.trust(e, 3, "b"), model.ErrRotating, "[2 1]")
+	expect("another leader's", l.trust(e, 2, "b"), model.ErrRotating, "[2 1]")
+	expect("retiring the successor", l.retire(e, 3, true), model.ErrAuthority, "[2 1]")
 	expect("retiring", l.retire(e, 2, true), nil, "[2]")
 	expect("retiring again", l.retire(e, 2, false), nil, "[2]")
 	expect("the same request, late", l.trust(e, 2, "a"), nil, "[2]")
-	expect("one that was replaced meanwhile", l.trust(e, 2, "c"), ErrAuthority, "[2]")
+	expect("one that was replaced meanwhile", l.trust(e, 2, "c"), model.ErrAuthority, "[2]")
 	if a := e.Authorities()[0]; string(a.Certificate) != "authority 2" || string(a.Bridge) != "bridge" || a.Entry == 0 {
 		t.Errorf("authority %+v", a)
 	}

@@ -77,7 +77,7 @@ func (e *Engine) backup(
 	e.connecting.RLock()
 	defer e.connecting.RUnlock()
 	if e.closed.Load() {
-		return nil, ErrClosed
+		return nil, model.ErrClosed
 	}
 	err := e.Quarantined()
 	if check != files.NoCheck {
@@ -188,7 +188,7 @@ func clean(
 }
 
 // Check reads a database completely, and returns an error if it is damaged, lacks entries or is another one.
-func (s *Set) Check(id DatabaseID) error {
+func (s *Set) Check(id model.DatabaseID) error {
 	e, err := s.Engine(id)
 	if err != nil {
 		return err

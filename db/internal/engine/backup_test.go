@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
@@ -166,7 +167,7 @@ func TestBackupCancelled(t *testing.T) {
 	if err := e.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := e.Backup(t.Context(), func(BackupState) {}); !errors.Is(err, ErrClosed) {
+	if _, err := e.Backup(t.Context(), func(BackupState) {}); !errors.Is(err, model.ErrClosed) {
 		t.Errorf("of a closed engine: %v", err)
 	}
 }
@@ -198,7 +199,7 @@ func TestBackupChecks(t *testing.T) {
 		t.Error(err)
 	}
 	tamper("pragma writable_schema = on; update sqlite_schema set sql = 'CREATE UNIQUE INDEX i on t(x)' where name = 'i'")
-	if _, err := e.Backup(t.Context(), func(BackupState) {}); !errors.Is(err, ErrBackupDamaged) || !strings.Contains(err.Error(), "non-unique") {
+	if _, err := e.Backup(t.Context(), func(BackupState) {}); !errors.Is(err, files.ErrBackupDamaged) || !strings.Contains(err.Error(), "non-unique") {
 		t.Errorf("of a damaged database: %v", err)
 	}
 }
@@ -235,7 +236,7 @@ func TestBackupSpace(t *testing.T) {
 		t.Errorf("the disk has %d bytes free, %v", free, err)
 	}
 	e.disk.FreeSpace = func(string) (int64, error) { return DefaultReserve, nil }
-	if _, err := e.Backup(t.Context(), func(BackupState) {}); !errors.Is(err, ErrBackupSpace) || !strings.Contains(err.Error(), "256 MiB are free") {
+	if _, err := e.Backup(t.Context(), func(BackupState) {}); !errors.Is(err, files.ErrBackupSpace) || !strings.Contains(err.Error(), "256 MiB are free") {
 		t.Errorf("on a disk that is nearly full: %v", err)
 	}
 	e.disk.FreeSpace = func(string) (int64, error) { return DefaultReserve + 1<<20, nil }

@@ -7,14 +7,15 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // discard is a Sink that looks at nothing.
 type discard struct{}
 
-func (discard) Columns([]Column) error { return nil }
-func (discard) Row([]byte) error       { return nil }
+func (discard) Columns([]model.Column) error { return nil }
+func (discard) Row([]byte) error             { return nil }
 
 // BenchmarkApply measures one entry with an insert of one row of three arguments, in batches of a size: into a table
 // without a further index, as `rsqld bench` does, into one with an index on a scattered column, and into a full-text
@@ -39,8 +40,8 @@ const benchSessions = 64
 func benchmarkApply(b *testing.B, schema, keep string, size int) {
 	e := openEngine(b, Config{})
 	l := newLog(b)
-	l.session = &SessionValues{ForeignKeys: true}
-	l.bootstrap(map[string]string{SettingKeepChanges: keep})
+	l.session = &model.SessionValues{ForeignKeys: true}
+	l.bootstrap(map[string]string{model.SettingKeepChanges: keep})
 	l.must(e, schema)
 	for i := range b.N {
 		l.command(&commandpb.Command{Session: binary.BigEndian.AppendUint64(make([]byte, 8), uint64(i%benchSessions)), Seq: uint64(i/benchSessions + 1), Digest: 1,
@@ -102,7 +103,7 @@ func BenchmarkPipelinedTransaction(b *testing.B) {
 				session[0] = 0x80 // a key, which does not expire
 				l.expect(e, l.command(&commandpb.Command{Session: session, Seq: seq, Body: &commandpb.Command_Transaction{Transaction: steps}}))
 				if pending := l.entries[e.Applied():]; len(pending) == 16 {
-					if results, err := e.set.Apply(pending[:8]); err != nil || results[0].(*Result).Err != nil {
+					if results, err := e.set.Apply(pending[:8]); err != nil || results[0].(*model.Result).Err != nil {
 						b.Fatal(err, results)
 					}
 				}
@@ -122,7 +123,7 @@ func BenchmarkQuery(b *testing.B) {
 	b.Run("point", func(b *testing.B) {
 		b.ReportAllocs()
 		for i := range b.N {
-			if _, err := e.Query(b.Context(), SessionValues{}, "select a, b from t where id = ?", row(integer(int64(i%100000))), discard{}); err != nil {
+			if _, err := e.Query(b.Context(), model.SessionValues{}, "select a, b from t where id = ?", row(integer(int64(i%100000))), discard{}); err != nil {
 				b.Fatal(err)
 			}
 		}
@@ -130,7 +131,7 @@ func BenchmarkQuery(b *testing.B) {
 	b.Run("scan", func(b *testing.B) {
 		rows := int64(0)
 		for b.Loop() {
-			q, err := e.Query(b.Context(), SessionValues{}, "select a, b from t limit 10000", nil, discard{})
+			q, err := e.Query(b.Context(), model.SessionValues{}, "select a, b from t limit 10000", nil, discard{})
 			if err != nil {
 				b.Fatal(err)
 			}

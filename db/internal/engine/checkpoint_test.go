@@ -10,6 +10,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/engine/checkpoint"
 	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
@@ -65,7 +66,7 @@ func TestCheckpointWaitsForTheOldestRead(t *testing.T) {
 	read.Go(func() {
 		var once sync.Once
 		s := &rows{onRow: func() error { once.Do(func() { close(reading) }); <-release; return nil }}
-		if _, err := e.Query(t.Context(), SessionValues{}, "select a from r", nil, s); err != nil || len(s.rows) != 2 {
+		if _, err := e.Query(t.Context(), model.SessionValues{}, "select a from r", nil, s); err != nil || len(s.rows) != 2 {
 			t.Errorf("the read: %v, %d rows", err, len(s.rows))
 		}
 	})
@@ -142,7 +143,7 @@ func TestLogIsBegunAnewBetweenReads(t *testing.T) {
 	next := make(chan struct{}, 1)
 	go func() {
 		for {
-			_, err := e.Query(t.Context(), SessionValues{}, "select a from t limit 1", nil, &rows{onRow: func() error {
+			_, err := e.Query(t.Context(), model.SessionValues{}, "select a from t limit 1", nil, &rows{onRow: func() error {
 				select {
 				case <-next: // the read ends now
 				case <-stop:

@@ -6,7 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/policy"
+	"github.com/rsqld/rsqld/db/internal/engine/read"
 	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
@@ -25,7 +27,7 @@ func TestLongTextsDelayNoOthers(t *testing.T) {
 	for name, call := range map[string]func(context.Context) error{
 		"Next": func(ctx context.Context) error { _, _, err := e.Next(ctx, long); return err },
 		"Query": func(ctx context.Context) error {
-			_, err := e.Query(ctx, SessionValues{}, long, nil, new(rows))
+			_, err := e.Query(ctx, model.SessionValues{}, long, nil, new(rows))
 			return err
 		},
 	} {
@@ -35,7 +37,7 @@ func TestLongTextsDelayNoOthers(t *testing.T) {
 		if _, _, err := e.Next(t.Context(), "select a from t where a = '"+name+"'"); err != nil {
 			t.Errorf("%s: a short text beside it: %v", name, err)
 		}
-		if _, err := e.Query(t.Context(), SessionValues{}, "select a from t", nil, new(rows)); err != nil {
+		if _, err := e.Query(t.Context(), model.SessionValues{}, "select a from t", nil, new(rows)); err != nil {
 			t.Errorf("%s: a read beside it: %v", name, err)
 		}
 		cancel(stopped)
@@ -43,8 +45,8 @@ func TestLongTextsDelayNoOthers(t *testing.T) {
 			t.Errorf("%s ends with %v, want %v", name, err, stopped)
 		}
 	}
-	if _, _, err := e.NextNow(long); !errors.Is(err, ErrLingers) {
-		t.Errorf("NextNow ends with %v, want %v", err, ErrLingers)
+	if _, _, err := e.NextNow(long); !errors.Is(err, read.ErrLingers) {
+		t.Errorf("NextNow ends with %v, want %v", err, read.ErrLingers)
 	}
 	e.limits.Long.Free(share.User{}, 1)
 	if _, _, err := e.Next(t.Context(), long); err != nil {
@@ -63,8 +65,8 @@ func TestClassifiersAreClosed(t *testing.T) {
 		for err == nil { // until Close has begun
 			_, _, err = e.Next(t.Context(), "select 1")
 		}
-		if !errors.Is(err, ErrClosed) {
-			t.Errorf("Next while the classifier closes: %v, want %v", err, ErrClosed)
+		if !errors.Is(err, model.ErrClosed) {
+			t.Errorf("Next while the classifier closes: %v, want %v", err, model.ErrClosed)
 		}
 		return nil
 	})

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
 // Each statement has the class that its effect gives it, whatever form it is written in.
@@ -44,7 +46,7 @@ func TestClassify(t *testing.T) {
 			var got []string
 			for _, p := range pieces {
 				text := p.Class.String()
-				if p.Class == Write && strings.Contains(p.SQL, ";") {
+				if p.Class == model.Write && strings.Contains(p.SQL, ";") {
 					text += "(" + p.SQL + ")"
 				}
 				got = append(got, text)
@@ -68,7 +70,7 @@ func TestClassifyFollowsTheSchema(t *testing.T) {
 		t.Error("a table that is not there was classified")
 	}
 	l.must(e, "create table t(a)")
-	if pieces, err := e.Classify(t.Context(), "select * from t"); err != nil || pieces[0].Class != Read {
+	if pieces, err := e.Classify(t.Context(), "select * from t"); err != nil || pieces[0].Class != model.Read {
 		t.Errorf("got %v, %v", pieces, err)
 	}
 	l.must(e, "drop table t")
@@ -82,7 +84,7 @@ func TestSplitLongScripts(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
-	l.budget = UnlimitedBudget()
+	l.budget = model.UnlimitedBudget()
 	l.must(e, "create table t(a)")
 	var script strings.Builder
 	for i := range 3000 {

@@ -65,9 +65,9 @@ type Config struct {
 	// changes.DefaultMaxBytes.
 	MaxChangesBytes int64
 	// Versions are the execution versions of the program, in increasing order. The function Versions completes them.
-	Versions []Version
+	Versions []model.Version
 	// variants contains those of all Versions.
-	variants map[model.Execution]Version
+	variants map[model.Execution]model.Version
 	// Files writes the files of uploads, and makes the position of a Set durable. The default is the operating system.
 	Files wal.Files
 	// Guard, if not nil, is asked before files are opened, created or removed. Its error means that Dir no longer leads
@@ -92,7 +92,7 @@ func (c Config) withDefaults() Config {
 	if c.Memory == nil {
 		c.Memory = memory.New(memory.Default())
 	}
-	c.Versions = Versions(c.Versions)
+	c.Versions = model.Versions(c.Versions)
 	return c
 }
 

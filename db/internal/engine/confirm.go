@@ -75,7 +75,7 @@ func (ds *doubts) at(index raft.Index, isApplied bool) (extended int) {
 }
 
 // resolveDoubt returns nil if the doubtful error of an entry is its result. The entry has rolled the batch back.
-func (e *Engine) resolveDoubt(r *Result) error {
+func (e *Engine) resolveDoubt(r *model.Result) error {
 	if e.config.ConfirmErrors && model.LoggedVerdicts.In(e.Execution()) {
 		return statementError{r.Err}
 	}

@@ -35,7 +35,7 @@ func TestDeferredKeysLeaveNoProgram(t *testing.T) {
 		},
 	} {
 		for _, text := range []string{"insert into child values(99)", "delete from parent"} {
-			for version := uint32(model.BuiltinVersion); version <= NewestVersion; version++ {
+			for version := uint32(model.BuiltinVersion); version <= model.NewestVersion; version++ {
 				l, e := openAt(t, version)
 				l.must(e, family)
 				abandon(l, e, text)
@@ -54,13 +54,13 @@ func TestUnrecordedPragma(t *testing.T) {
 	for _, text := range []string{
 		"explain pragma defer_foreign_keys=on", "explain query plan pragma defer_foreign_keys=on", "pragma defer_foreign_keys=on garbage",
 	} {
-		l, e := openAt(t, NewestVersion)
+		l, e := openAt(t, model.NewestVersion)
 		l.must(e, family)
 		first, second := l.beginConcurrent(e), l.beginConcurrent(e)
 		_, _ = first.try(text)                    // one of them fails
 		l.must(e, "insert into parent values(2)") // first must be repeated
 		for _, x := range []*interactive{first, second, first} {
-			if _, err := x.try("insert into child values(99)"); err == nil || errors.Is(err, ErrTransactionOver) {
+			if _, err := x.try("insert into child values(99)"); err == nil || errors.Is(err, model.ErrTransactionOver) {
 				t.Errorf("after %s, an insert without a parent returns %v", text, err)
 			}
 		}
@@ -70,7 +70,7 @@ func TestUnrecordedPragma(t *testing.T) {
 // SQLite counts the EXPLAIN of a write as running until it is reset. That must not stop the entry.
 func TestExplainAfterVirtualWrite(t *testing.T) {
 	t.Parallel()
-	for version := uint32(model.BuiltinVersion); version <= NewestVersion; version++ {
+	for version := uint32(model.BuiltinVersion); version <= model.NewestVersion; version++ {
 		l, e := openAt(t, version)
 		l.must(e, "create virtual table f using fts5(a)")
 		l.must(e, "insert into f values('word'); explain query plan analyze")
@@ -107,7 +107,7 @@ func TestIndexThatIsOnlyCompiled(t *testing.T) {
 			}
 		},
 	} {
-		for version := uint32(model.GatheredStatistics); version <= NewestVersion; version++ {
+		for version := uint32(model.GatheredStatistics); version <= model.NewestVersion; version++ {
 			l, e := openAt(t, version)
 			l.must(e, analyzed)
 			x := l.begin(e)

@@ -96,7 +96,7 @@ func (h *contentHasher) hashDerived() error {
 	for _, q := range queries {
 		// SQLite has no plan for some partial indexes, and a wrong index can fail the query. Equal nodes fail equally.
 		err := h.hashTable(q[0], q[1])
-		if Damaged(err) {
+		if model.Damaged(err) {
 			if damage := files.CheckPages(h.ctx, h.conn); damage != nil {
 				return fmt.Errorf("hashing index %s: %w", q[0], damage)
 			}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/transport/wire"
 )
 
@@ -137,7 +138,7 @@ func (c corpus) log(t testing.TB) *log {
 }
 
 // outcome formats the result of an entry: its error, or the rows of its last statement.
-func (entry corpusEntry) outcome(r *Result) (fails, shown string, hasRows bool) {
+func (entry corpusEntry) outcome(r *model.Result) (fails, shown string, hasRows bool) {
 	if r.Err != nil {
 		return r.Err.Error(), "", false
 	}
@@ -165,7 +166,7 @@ func (entry corpusEntry) outcome(r *Result) (fails, shown string, hasRows bool) 
 }
 
 // rewrite writes the file with the actual results.
-func (c corpus) rewrite(t *testing.T, results []*Result) {
+func (c corpus) rewrite(t *testing.T, results []*model.Result) {
 	text := c.head
 	for i, entry := range c.entries {
 		text += entry.lines

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
 // A cut reads all databases as of one position, one after the other, while further entries are applied. Before the
@@ -21,9 +22,9 @@ type cut struct {
 
 	mu sync.Mutex // guards the fields below
 	// unread contains the databases that the cut has yet to read. The file is nil until the applier has kept it.
-	unread map[DatabaseID]*files.HeldFile
+	unread map[model.DatabaseID]*files.HeldFile
 	// lacking contains the damage of each database that the cut cannot read.
-	lacking map[DatabaseID]error
+	lacking map[model.DatabaseID]error
 }
 
 // cuts contains the open cuts of a Set.
@@ -40,7 +41,7 @@ func (cs *cuts) all() []*cut {
 }
 
 // keep must be called before the file of a database is written or removed.
-func (cs *cuts) keep(id DatabaseID) {
+func (cs *cuts) keep(id model.DatabaseID) {
 	for _, c := range cs.all() {
 		c.keep(id)
 	}
@@ -55,14 +56,14 @@ func (cs *cuts) cancel(cause error) {
 
 // beginCut begins a cut of the databases from an ID on, at the current position. The caller must hold s.applying, with
 // no entry applied to them after the position, and must close the cut before the scratch.
-func (s *Set) beginCut(ctx context.Context, from DatabaseID, scratch *files.Scratch) *cut {
+func (s *Set) beginCut(ctx context.Context, from model.DatabaseID, scratch *files.Scratch) *cut {
 	c := &cut{
 		set: s, files: s.files(), position: s.position.Clone(), scratch: scratch,
-		unread: make(map[DatabaseID]*files.HeldFile), lacking: make(map[DatabaseID]error),
+		unread: make(map[model.DatabaseID]*files.HeldFile), lacking: make(map[model.DatabaseID]error),
 	}
 	c.ctx, c.cancel = context.WithCancelCause(ctx)
 	for id := range c.position.Chains {
-		if damage := s.DamageOf(id); id != DefaultID && damage != nil {
+		if damage := s.DamageOf(id); id != model.DefaultID && damage != nil {
 			c.lacking[id] = damage
 		} else if id >= from {
 			c.unread[id] = nil
@@ -76,7 +77,7 @@ func (s *Set) beginCut(ctx context.Context, from DatabaseID, scratch *files.Scra
 
 // keep preserves the content of a database if the cut has yet to read it. An error ends the cut, and does not concern
 // the applier.
-func (c *cut) keep(id DatabaseID) {
+func (c *cut) keep(id model.DatabaseID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if f, isUnread := c.unread[id]; !isUnread || f != nil || c.ctx.Err() != nil {
@@ -93,7 +94,7 @@ func (c *cut) keep(id DatabaseID) {
 
 // hold freezes a database, which must be at the position of the cut. It returns nil for a named one that is damaged,
 // and adds it to c.lacking. The caller must hold c.mu.
-func (c *cut) hold(id DatabaseID) (*files.HeldFile, error) {
+func (c *cut) hold(id model.DatabaseID) (*files.HeldFile, error) {
 	f, err := files.HoldFile(c.files, id)
 	if err == nil {
 		err = c.checkPlace(f)
@@ -103,10 +104,10 @@ func (c *cut) hold(id DatabaseID) (*files.HeldFile, error) {
 		}
 		err = errors.Join(err, f.Close())
 	}
-	if id == DefaultID && c.ctx.Err() == nil {
+	if id == model.DefaultID && c.ctx.Err() == nil {
 		c.set.root.noteDamage(c.set.root.generation.Load(), err)
 	}
-	if id == DefaultID || !Damaged(err) || c.ctx.Err() != nil { // a snapshot may have replaced the files
+	if id == model.DefaultID || !model.Damaged(err) || c.ctx.Err() != nil { // a snapshot may have replaced the files
 		return nil, err
 	}
 	delete(c.unread, id)
@@ -122,7 +123,7 @@ func (c *cut) checkPlace(f *files.HeldFile) error {
 }
 
 // damageOf returns the reason why the cut lacks a database, or nil.
-func (c *cut) damageOf(id DatabaseID) error {
+func (c *cut) damageOf(id model.DatabaseID) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.lacking[id]
@@ -130,7 +131,7 @@ func (c *cut) damageOf(id DatabaseID) error {
 
 // take removes a database from those that the cut has yet to read, and returns its file, or nil if it is not one of
 // them.
-func (c *cut) take(id DatabaseID) (*files.HeldFile, error) {
+func (c *cut) take(id model.DatabaseID) (*files.HeldFile, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f, isUnread := c.unread[id]
@@ -145,7 +146,7 @@ func (c *cut) take(id DatabaseID) (*files.HeldFile, error) {
 }
 
 // eachIntact calls read with each database, by increasing ID. For a named one that is damaged, it calls lacks instead.
-func (c *cut) eachIntact(read func(*files.HeldFile) error, lacks func(id DatabaseID, damage error) error) error {
+func (c *cut) eachIntact(read func(*files.HeldFile) error, lacks func(id model.DatabaseID, damage error) error) error {
 	for _, id := range c.position.IDs() {
 		isIntact := false
 		err := c.visit(id, func(f *files.HeldFile) error {
@@ -155,7 +156,7 @@ func (c *cut) eachIntact(read func(*files.HeldFile) error, lacks func(id Databas
 			isIntact = true
 			return read(f)
 		})
-		if id != DefaultID && !isIntact && c.ctx.Err() == nil && (Damaged(err) || c.damageOf(id) != nil) {
+		if id != model.DefaultID && !isIntact && c.ctx.Err() == nil && (model.Damaged(err) || c.damageOf(id) != nil) {
 			err = lacks(id, err)
 		}
 		if err != nil {
@@ -166,7 +167,7 @@ func (c *cut) eachIntact(read func(*files.HeldFile) error, lacks func(id Databas
 }
 
 // visit calls read with a database, or returns the reason why the cut lacks it.
-func (c *cut) visit(id DatabaseID, read func(*files.HeldFile) error) error {
+func (c *cut) visit(id model.DatabaseID, read func(*files.HeldFile) error) error {
 	f, err := c.take(id)
 	if f != nil {
 		err = errors.Join(read(f), f.Close())
@@ -202,7 +203,7 @@ func (c *cut) close() (err error) {
 func (s *Set) eachFile(read func(*files.HeldFile) error) (unopened error) {
 	s.root.connecting.RLock()
 	defer s.root.connecting.RUnlock()
-	life, ids := s.root.lifetime.Load(), []DatabaseID{DefaultID}
+	life, ids := s.root.lifetime.Load(), []model.DatabaseID{model.DefaultID}
 	if l := s.copyPosition(); l != nil {
 		ids = l.IDs()
 	}
@@ -217,7 +218,7 @@ func (s *Set) eachFile(read func(*files.HeldFile) error) (unopened error) {
 			if err := errors.Join(read(f), f.Close()); err != nil {
 				return err
 			}
-		} else if unopened == nil && (id == DefaultID || !Damaged(err)) {
+		} else if unopened == nil && (id == model.DefaultID || !model.Damaged(err)) {
 			unopened = err
 		}
 	}

@@ -33,7 +33,7 @@ func (e *Engine) Damage() error {
 // noteDamage records the error of a read if it shows that the generation is corrupt. An error that occurs on every
 // replica is not damage, for example a virtual table that is inconsistent with its content.
 func (e *Engine) noteDamage(in *files.Generation, err error) {
-	if !Damaged(err) || model.Deterministic(err) || e.Damage() != nil || e.dismissed.Load().holds(in) {
+	if !model.Damaged(err) || model.Deterministic(err) || e.Damage() != nil || e.dismissed.Load().holds(in) {
 		return
 	}
 	e.damage.Store(&damage{generation: in, err: fmt.Errorf("a read found that the database is damaged: %w", err)})
@@ -52,8 +52,8 @@ func (e *Engine) checkPages(ctx context.Context, f *files.HeldFile) error {
 
 // reportDamage is noteDamage for the error of a check, which may have read another database of the node without its
 // engine. It overrules earlier findings.
-func (e *Engine) reportDamage(id DatabaseID, in files.Generation, err error) {
-	if !Damaged(err) || model.Deterministic(err) {
+func (e *Engine) reportDamage(id model.DatabaseID, in files.Generation, err error) {
+	if !model.Damaged(err) || model.Deterministic(err) {
 		return
 	}
 	owner := e
@@ -87,7 +87,7 @@ func (e *Engine) DismissDamage(ctx context.Context) {
 		return
 	}
 	if err := e.checkFile(ctx); err != nil {
-		d.isPhysical.Store(Damaged(err))
+		d.isPhysical.Store(model.Damaged(err))
 		return
 	}
 	e.dismissed.Store(&finding{d.generation, time.Now()})

@@ -5,11 +5,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // wantForeignKeys compares the default of some databases, in new sessions and in an entry without session values.
-func wantForeignKeys(t *testing.T, s *Set, l *log, when string, want map[DatabaseID]bool) {
+func wantForeignKeys(t *testing.T, s *Set, l *log, when string, want map[model.DatabaseID]bool) {
 	t.Helper()
 	for id, on := range want {
 		l.in(id, "create table p(id primary key); create table c(p references p on delete cascade); insert into p values(1);"+
@@ -26,14 +27,14 @@ func wantForeignKeys(t *testing.T, s *Set, l *log, when string, want map[Databas
 func TestForeignKeysOfDatabase(t *testing.T) {
 	t.Parallel()
 	s, l, a, b := twoDatabases(t, Config{})
-	l.changeSetting(ForeignKeysSetting(DefaultDatabase), "off")
-	wantForeignKeys(t, s, l, "off in default", map[DatabaseID]bool{DefaultID: false, a: true, b: true})
-	l.changeSetting(ForeignKeysSetting(DefaultDatabase), "")
-	l.changeSetting(ForeignKeysSetting("a"), "off")
-	wantForeignKeys(t, s, l, "off in a", map[DatabaseID]bool{DefaultID: true, a: false, b: true})
-	l.changeSetting(SettingForeignKeys, "off")
-	l.changeSetting(ForeignKeysSetting("b"), "on")
-	want := map[DatabaseID]bool{DefaultID: false, a: false, b: true}
+	l.changeSetting(model.ForeignKeysSetting(model.DefaultDatabase), "off")
+	wantForeignKeys(t, s, l, "off in default", map[model.DatabaseID]bool{model.DefaultID: false, a: true, b: true})
+	l.changeSetting(model.ForeignKeysSetting(model.DefaultDatabase), "")
+	l.changeSetting(model.ForeignKeysSetting("a"), "off")
+	wantForeignKeys(t, s, l, "off in a", map[model.DatabaseID]bool{model.DefaultID: true, a: false, b: true})
+	l.changeSetting(model.SettingForeignKeys, "off")
+	l.changeSetting(model.ForeignKeysSetting("b"), "on")
+	want := map[model.DatabaseID]bool{model.DefaultID: false, a: false, b: true}
 	wantForeignKeys(t, s, l, "on only in b", want)
 
 	noError(t, s.Close())
@@ -51,13 +52,13 @@ func TestForeignKeysOfDatabase(t *testing.T) {
 	wantForeignKeys(t, late, l, "after a snapshot", want)
 
 	l.dropDatabase(b)
-	wantForeignKeys(t, late, l, "in a new database with the name", map[DatabaseID]bool{l.create("b"): false})
+	wantForeignKeys(t, late, l, "in a new database with the name", map[model.DatabaseID]bool{l.create("b"): false})
 }
 
 func TestDatabaseSettingIsChecked(t *testing.T) {
 	t.Parallel()
 	l, e := openAt(t, 3)
-	name := ForeignKeysSetting(DefaultDatabase)
+	name := model.ForeignKeysSetting(model.DefaultDatabase)
 	want := func(part string) {
 		t.Helper()
 		results := l.apply(e)
@@ -67,18 +68,18 @@ func TestDatabaseSettingIsChecked(t *testing.T) {
 	}
 	l.changeSetting(name, "off")
 	want("the setting sql.foreign_keys.default needs execution version 4, and the cluster uses version 3")
-	l.setExecution(Version{Number: 4, Library: sqlite.Newest})
+	l.setExecution(model.Version{Number: 4, Library: sqlite.Newest})
 	l.changeSetting(name, "no")
 	want("neither on nor off")
-	l.changeSetting(ForeignKeysSetting("shop"), "off")
+	l.changeSetting(model.ForeignKeysSetting("shop"), "off")
 	want(`there is no database "shop"`)
 	if !e.NewSessionValues().ForeignKeys {
 		t.Error("a refused setting has an effect")
 	}
 	l.changeSetting(name, "off")
-	l.setExecution(Version{Number: 3, Library: sqlite.Newest})
+	l.setExecution(model.Version{Number: 3, Library: sqlite.Newest})
 	want("`rsqld set sql.foreign_keys.default=`")
-	if err := CheckSettings(map[string]string{name: "off"}); !strings.Contains(fmt.Sprint(err), "`rsqld set`") {
+	if err := model.CheckSettings(map[string]string{name: "off"}); !strings.Contains(fmt.Sprint(err), "`rsqld set`") {
 		t.Errorf("in a new cluster: %v", err)
 	}
 }

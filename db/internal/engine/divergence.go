@@ -17,17 +17,17 @@ import (
 
 // ChainsAt returns the result chain of each database after its last entry up to an index, or up to Applied if that is
 // lower. It omits those that it does not know, see Engine.ChainAt.
-func (s *Set) ChainsAt(index raft.Index) map[DatabaseID]Chain {
+func (s *Set) ChainsAt(index raft.Index) map[model.DatabaseID]model.Chain {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.position == nil {
 		if chain, kept := s.root.ChainAt(min(index, s.root.Applied())); kept {
-			return map[DatabaseID]Chain{DefaultID: chain}
+			return map[model.DatabaseID]model.Chain{model.DefaultID: chain}
 		}
 		return nil
 	}
 	chains := maps.Clone(s.position.Chains)
-	maps.DeleteFunc(chains, func(id DatabaseID, _ Chain) bool { return s.position.Skipped[id] != 0 })
+	maps.DeleteFunc(chains, func(id model.DatabaseID, _ model.Chain) bool { return s.position.Skipped[id] != 0 })
 	s.trail.Rewind(chains, index)
 	return chains
 }
@@ -35,7 +35,7 @@ func (s *Set) ChainsAt(index raft.Index) map[DatabaseID]Chain {
 // Condemn begins the outage of a named database whose copy differs from that of the majority. Only another file ends
 // it, also after a restart. holds is called while no file can be replaced, and nothing happens if it returns false.
 // Neither does it for a database that waits for a verdict, which may need its file.
-func (s *Set) Condemn(ctx context.Context, id DatabaseID, why string, holds func() bool) error {
+func (s *Set) Condemn(ctx context.Context, id model.DatabaseID, why string, holds func() bool) error {
 	e, err := s.Load(id)
 	if err != nil {
 		return err
@@ -64,7 +64,7 @@ func (s *Set) Condemn(ctx context.Context, id DatabaseID, why string, holds func
 }
 
 // revise changes the result chain of a database without an entry. The caller must hold s.applying.
-func (s *Set) revise(id DatabaseID, change func(*files.SetPosition)) {
+func (s *Set) revise(id model.DatabaseID, change func(*files.SetPosition)) {
 	s.syncing.acquire()
 	defer s.syncing.release()
 	s.durable = raft.Base{} // the next sync includes the file
@@ -80,11 +80,11 @@ func (s *Set) revise(id DatabaseID, change func(*files.SetPosition)) {
 func (s *Set) UseKeeper(k files.Keeper) { s.keeper, s.root.disk.Yield = k, k.Yield }
 
 // announce tells the keeper that databases get other files. The caller must hold s.applying.
-func (s *Set) announce(cause files.Cause, index raft.Index, ids ...DatabaseID) {
+func (s *Set) announce(cause files.Cause, index raft.Index, ids ...model.DatabaseID) {
 	if s.keeper == nil {
 		return
 	}
-	old := make(map[DatabaseID]files.Generation)
+	old := make(map[model.DatabaseID]files.Generation)
 	for _, id := range ids {
 		old[id], _ = s.files().Find(id) // it may be damaged or missing
 	}
@@ -93,8 +93,8 @@ func (s *Set) announce(cause files.Cause, index raft.Index, ids ...DatabaseID) {
 
 // retain puts this node's file of a named database in the place of one from a snapshot if both end with a chain, so
 // that the node keeps its own vote. It reports whether the generation has the content of this node now.
-func (s *Set) retain(id DatabaseID, chain Chain, received files.Generation) (isOwn bool, err error) {
-	if s.keeper == nil || id == DefaultID || s.DamageOf(id) != nil || !s.keeper.Trusts(id) {
+func (s *Set) retain(id model.DatabaseID, chain model.Chain, received files.Generation) (isOwn bool, err error) {
+	if s.keeper == nil || id == model.DefaultID || s.DamageOf(id) != nil || !s.keeper.Trusts(id) {
 		return false, nil
 	}
 	f, unusable := files.HoldFile(s.files(), id)

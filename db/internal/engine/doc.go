@@ -20,7 +20,7 @@
 //	random names of equal columns          consecutive numbers, or an error
 //	the next rowid after the largest       an error (SQLite would choose a random one)
 //
-// Statements whose result would differ between nodes fail with a [PolicyError], which contains an alternative: access
+// Statements whose result would differ between nodes fail with a [model.PolicyError], which contains an alternative: access
 // to other files (ATTACH, VACUUM INTO), settings of one connection (some PRAGMAs), code of one node (load_extension),
 // transactions that span entries, and access to the engine's own tables, whose names begin with _rsqld. No statement
 // sees these tables in the schema. Temporary objects exist until the end of their entry.
@@ -35,7 +35,7 @@
 // There are three kinds of errors:
 //
 //   - Errors of the entry: a violated constraint, a syntax error, a PolicyError, an exceeded limit (sql.max_rows,
-//     sql.max_steps). The entry is rolled back and the error is its [Result], which is the same on every replica.
+//     sql.max_steps). The entry is rolled back and the error is its [model.Result], which is the same on every replica.
 //   - Errors of the node: the disk is full or fails, there is not enough memory, or the program is too old for the
 //     entry. Then nothing is stored, Apply returns the error, and the next call opens the file again and retries.
 //   - All other errors, and panics. The other nodes decide whether the entry fails or this node is damaged: see
@@ -46,7 +46,7 @@
 // # Versions
 //
 // The log determines with which execution version, and thereby with which SQLite, all replicas execute an entry. A
-// program contains several versions ([Versions]).
+// program contains several versions ([model.Versions]).
 //
 // # Reads
 //
@@ -56,7 +56,7 @@
 //
 // # Transactions
 //
-// A [Transaction] runs on the leader's writer, on top of the entries that are proposed and not applied yet ([Pending]),
+// A [txn.Transaction] runs on the leader's writer, on top of the entries that are proposed and not applied yet ([txn.Pending]),
 // and becomes one entry.
 //
 // # Several databases

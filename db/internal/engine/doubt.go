@@ -25,7 +25,7 @@ type DoubtError struct {
 	// Case is nil if the execution version makes the error a result without a verdict.
 	Case *verdict.Case
 
-	database DatabaseID
+	database model.DatabaseID
 }
 
 func (e *DoubtError) Error() string {
@@ -51,7 +51,7 @@ type suspicion struct {
 
 // examine handles the doubtful error of a batch. It returns nil if the entries must be executed again.
 func (e *Engine) examine(batch []model.Entry, err error) error {
-	if Damaged(err) || isOfStatement(err) {
+	if model.Damaged(err) || isOfStatement(err) {
 		if damage := e.checkStructure(e.lifetime.Load()); damage != nil {
 			return errors.Join(err, damage)
 		}
@@ -69,18 +69,18 @@ func (e *Engine) examine(batch []model.Entry, err error) error {
 func (e *Engine) raiseDoubt(entry model.Entry, cause error) (err error) {
 	d := &DoubtError{Index: entry.ID.Index, Extended: verdict.Failed, Err: cause, database: e.id}
 	code, text := sqlite.CodeInternal, cause.Error()
-	if panicked, is := errors.AsType[*PanicError](cause); is {
+	if panicked, is := errors.AsType[*model.PanicError](cause); is {
 		d.Extended, text = verdict.Panicked, fmt.Sprint("panic: ", panicked.Value)
 	} else if failed, is := errors.AsType[*sqlite.Error](cause); is {
 		d.Extended, text = failed.Extended, failed.Message
 	}
-	if Damaged(cause) { // other codes would make clients retry, or blame their statement
+	if model.Damaged(cause) { // other codes would make clients retry, or blame their statement
 		code = d.Extended
 	} else {
 		text += "; this is a fault in rsqld, please report it"
 	}
 	d.Case, err = verdict.NewCase(entry, code, strings.ReplaceAll(text, e.config.Dir, ""))
-	if err != nil || !d.Case.CanFail() && Damaged(cause) {
+	if err != nil || !d.Case.CanFail() && model.Damaged(cause) {
 		e.doubt.Store(nil)
 		return errors.Join(cause, err)
 	}

@@ -25,7 +25,7 @@ type Engine struct {
 	*shared
 	// set is nil for an Engine that Open has returned.
 	set    *Set
-	id     DatabaseID
+	id     model.DatabaseID
 	config Config
 	log    *slog.Logger
 
@@ -99,7 +99,7 @@ func (e *Engine) Base() (raft.Base, error) {
 // reopen opens the writer again after an error of the environment, or after the files were closed.
 func (e *Engine) reopen(h *txn.Hold) error {
 	if e.closed.Load() {
-		return ErrClosed
+		return model.ErrClosed
 	}
 	if h.Writer() != nil {
 		return nil
@@ -107,7 +107,7 @@ func (e *Engine) reopen(h *txn.Hold) error {
 	e.markUsed()
 	g := *e.generation.Load()
 	w, err := e.openWriter(g, false)
-	if e.id != DefaultID {
+	if e.id != model.DefaultID {
 		w, err = checkedWriter(w, g.AsDamage(err), func(file *system.State) error {
 			return e.expected.checkAgainst(g, file, e.State())
 		})
@@ -123,7 +123,7 @@ func (e *Engine) reopen(h *txn.Hold) error {
 
 // publish makes a committed state visible to all goroutines. chain contains the chains of the entries that were
 // committed with it.
-func (e *Engine) publish(s *system.State, chain []Chain) {
+func (e *Engine) publish(s *system.State, chain []model.Chain) {
 	if !s.HasCatalog() { // otherwise the Set has the history
 		e.chains.Lock()
 		e.history.Add(chain)
@@ -144,7 +144,7 @@ func (e *Engine) Changes() *changes.Log { return e.changes }
 // files. A read whose sink waits for a client ends only when the sink returns, so the caller must disconnect the
 // clients first. Further calls have no effect. Closing the database "default" of a Set closes the Set.
 func (e *Engine) Close() error {
-	if e.set != nil && e.id == DefaultID {
+	if e.set != nil && e.id == model.DefaultID {
 		return e.set.Close()
 	}
 	return e.close()
@@ -155,15 +155,15 @@ func (e *Engine) close() error {
 	if e.closed.Swap(true) {
 		return nil
 	}
-	e.lifetime.Load().end(ErrClosed)
-	e.txns.EndExclusive(ErrClosed)
+	e.lifetime.Load().end(model.ErrClosed)
+	e.txns.EndExclusive(model.ErrClosed)
 	h := e.txns.Lock(txn.Repeat) // no verification starts after this
 	defer h.Unlock()
 	e.connecting.Lock() // wait for snapshots and backups
 	defer e.connecting.Unlock()
 	err := errors.Join(e.checkpointer.Close(), e.reads.Close())
 	e.verifications.working.Wait()
-	e.txns.EndExclusive(ErrClosed) // one may have begun meanwhile
+	e.txns.EndExclusive(model.ErrClosed) // one may have begun meanwhile
 	if err := errors.Join(err, e.spareOtherLog(h), h.CloseWriter(), e.changes.Close()); err != nil {
 		return fmt.Errorf("closing the database: %w", err)
 	}
@@ -180,7 +180,7 @@ func (e *Engine) Size() int64 { return e.generation.Load().Size() }
 func (e *Engine) Generation() string { return e.generation.Load().Name() }
 
 // ID returns the ID of the database.
-func (e *Engine) ID() DatabaseID { return e.id }
+func (e *Engine) ID() model.DatabaseID { return e.id }
 
 // Dropped returns a channel that is closed when the database is dropped. Afterwards the engine is closed.
 func (e *Engine) Dropped() <-chan struct{} { return e.dropped }
@@ -197,7 +197,7 @@ func (e *Engine) begin() {
 	ctx, end := context.WithCancelCause(context.Background())
 	e.lifetime.Store(&lifetime{ctx, end})
 	if e.closed.Load() { // Close may have ended the previous one
-		end(ErrClosed)
+		end(model.ErrClosed)
 	}
 }
 

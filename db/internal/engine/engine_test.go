@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
@@ -38,7 +39,7 @@ func TestApplyAndQuery(t *testing.T) {
 	if inserted.RowsAffected != 3 || inserted.LastInsertID != 3 || inserted.RowCount != 3 {
 		t.Errorf("the insert: %+v", inserted)
 	}
-	if want := []Column{{Name: "id", DeclaredType: "INTEGER"}, {Name: "v", DeclaredType: "TEXT"}, {Name: "at", DeclaredType: "TEXT"}}; !slices.Equal(inserted.Columns, want) {
+	if want := []model.Column{{Name: "id", DeclaredType: "INTEGER"}, {Name: "v", DeclaredType: "TEXT"}, {Name: "at", DeclaredType: "TEXT"}}; !slices.Equal(inserted.Columns, want) {
 		t.Errorf("columns: got %v, want %v", inserted.Columns, want)
 	}
 	packed, err := wire.DecodeRows(inserted.Rows, 3, 3)
@@ -156,7 +157,7 @@ func TestCrashLeavesAnExactPrefix(t *testing.T) {
 		}
 		l.script("insert into t select max(i)+1, '' from t")
 		results, err := again.set.Apply(l.entries[applied:])
-		if err != nil || results[0].(*Result).Err != nil {
+		if err != nil || results[0].(*model.Result).Err != nil {
 			t.Fatalf("the copy does not go on: %v", err)
 		}
 		l.apply(e)
@@ -273,7 +274,7 @@ func TestDiskFullInAStatement(t *testing.T) {
 		t.Fatal(err)
 	}
 	broken = true
-	if results, err := e.set.Apply(l.entries[1:]); err == nil || len(results) != 0 || !Full(err) {
+	if results, err := e.set.Apply(l.entries[1:]); err == nil || len(results) != 0 || !files.Full(err) {
 		t.Fatalf("%d results, error %v", len(results), err)
 	}
 	if got := mustBase(t, e).Applied.Index; got != 1 {
@@ -295,9 +296,9 @@ func TestClosed(t *testing.T) {
 	_, errApply := e.set.Apply(nil)
 	_, errBase := e.set.Base()
 	_, errClassify := e.Classify(t.Context(), "select 1")
-	_, errQuery := e.Query(t.Context(), SessionValues{}, "select 1", nil, new(rows))
+	_, errQuery := e.Query(t.Context(), model.SessionValues{}, "select 1", nil, new(rows))
 	for i, err := range []error{errApply, errBase, errClassify, errQuery} {
-		if !errors.Is(err, ErrClosed) {
+		if !errors.Is(err, model.ErrClosed) {
 			t.Errorf("call %d: %v", i, err)
 		}
 	}
@@ -372,7 +373,7 @@ func TestChainHistory(t *testing.T) {
 		{5, 7, 5}, {8, model.ChainWindow + 4, 5}, {model.ChainWindow + 5, 2*model.ChainWindow + model.ChainPart, model.ChainWindow + model.ChainPart + 1}, {1 << 20, 1 << 20, 1 << 20},
 	} {
 		for index := step.from; index <= step.to; index++ {
-			h.Add([]Chain{{Index: index, Hash: model.Mix(1, uint64(index))}})
+			h.Add([]model.Chain{{Index: index, Hash: model.Mix(1, uint64(index))}})
 		}
 		for index := step.oldest - 1; index <= step.to+1; index++ {
 			hash, kept := h.Lookup(index)

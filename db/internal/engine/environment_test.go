@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/internal/engine/checkpoint"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
@@ -82,7 +84,7 @@ func outageStride() int64 {
 
 // apply passes the next entries of the log to e until no operation fails. In each attempt, the outage begins
 // outageStride operations later. It returns the results and the number of failed attempts.
-func (o *outage) apply(t *testing.T, l *log, e *Engine, batch int, cachePages int) (results []*Result, failures int) {
+func (o *outage) apply(t *testing.T, l *log, e *Engine, batch int, cachePages int) (results []*model.Result, failures int) {
 	t.Helper()
 	for at := 1 + int64(batch)%outageStride(); ; at += outageStride() {
 		base := mustBase(t, e) // opens the database again without faults
@@ -96,7 +98,7 @@ func (o *outage) apply(t *testing.T, l *log, e *Engine, batch int, cachePages in
 		got, err := e.set.Apply(entries)
 		failed := o.disarm()
 		for _, one := range got {
-			result, _ := one.(*Result)
+			result, _ := one.(*model.Result)
 			results = append(results, result)
 		}
 		if applied := int(mustBase(t, e).Applied.Index); applied != first+len(got) {
@@ -124,7 +126,7 @@ func TestOutageAtEveryOperation(t *testing.T) {
 	if testing.Short() {
 		entries = 40
 	}
-	l := hostileLog(t, entries, map[string]string{SettingKeepChanges: "1h"})
+	l := hostileLog(t, entries, map[string]string{model.SettingKeepChanges: "1h"})
 	want := replicas[0].run(t, l)
 	if want.err != nil {
 		t.Fatal(want.err)
@@ -253,7 +255,7 @@ func TestOpenWritesNothing(t *testing.T) {
 	}
 	o.arm(1)
 	l.script("insert into t(a) values('next')")
-	if _, err := copied.set.Apply(l.entries[copied.Applied():]); !Full(err) {
+	if _, err := copied.set.Apply(l.entries[copied.Applied():]); !files.Full(err) {
 		t.Errorf("an entry on the full disk: %v", err)
 	}
 	o.disarm()

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
@@ -61,8 +62,8 @@ func comparedReplicas() []replica {
 // outcome is the result of applying a log.
 type outcome struct {
 	feed    string
-	results []*Result
-	chain   Chain
+	results []*model.Result
+	chain   model.Chain
 	content string
 	file    string // of the closed database
 	// err is the error with which the engine stopped because it detected its own nondeterminism.
@@ -94,7 +95,7 @@ func (r replica) run(t testing.TB, l *log) (o outcome) {
 			return o
 		}
 		for _, one := range got {
-			result, _ := one.(*Result)
+			result, _ := one.(*model.Result)
 			o.results = append(o.results, result)
 		}
 		if r.leads > 0 && random.IntN(r.leads) < len(batch) {
@@ -123,12 +124,12 @@ func (r replica) run(t testing.TB, l *log) (o outcome) {
 // entry.
 func lead(t testing.TB, e *Engine, w *workload) {
 	t.Helper()
-	x, err := e.Begin(SessionValues{ForeignKeys: w.IntN(2) == 0}, StepOptions{UnixNano: e.LastTime(), Seed: w.Uint64()})
+	x, err := e.Begin(model.SessionValues{ForeignKeys: w.IntN(2) == 0}, txn.StepOptions{UnixNano: e.LastTime(), Seed: w.Uint64()})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for text := w.statement(); text != "" && x.Err() == nil; {
-		r, rest, err := x.Run(t.Context(), StepOptions{Seed: w.Uint64()}, text, new(Arguments))
+		r, rest, err := x.Run(t.Context(), txn.StepOptions{Seed: w.Uint64()}, text, new(model.Arguments))
 		if err == nil && r.Rows != nil {
 			if err := r.Rows.Close(); err != nil {
 				t.Fatal(err)
@@ -316,7 +317,7 @@ func TestEqualFailsWithout(t *testing.T) {
 	l.script(strings.Repeat("insert into t(a, at) values('late', strftime('%f'));", 3))
 	staleStatistics(l)
 	l.script("pragma foreign_keys=on")
-	l.session = &SessionValues{}
+	l.session = &model.SessionValues{}
 	for range 100 {
 		l.script("insert into strict_child values(888888)") // this value is in no other entry
 	}

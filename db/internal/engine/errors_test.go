@@ -16,13 +16,13 @@ import (
 // environment.
 func TestDeterministic(t *testing.T) {
 	t.Parallel()
-	own := []error{&PolicyError{}, &LimitError{}, &ArgumentError{}, &VetoError{}, model.Refuse(errors.New("x")), ErrTokenUsed, ErrMemberKey}
+	own := []error{&model.PolicyError{}, &model.LimitError{}, &model.ArgumentError{}, &model.VetoError{}, model.Refuse(errors.New("x")), model.ErrTokenUsed, model.ErrMemberKey}
 	for _, err := range own {
 		if !model.Deterministic(err) || !model.Deterministic(fmt.Errorf("wrapped: %w", err)) {
 			t.Errorf("%T %v is the environment's", err, err)
 		}
 	}
-	for _, err := range []error{errors.New("anything"), ErrClosed, sqlite.ErrClosed} {
+	for _, err := range []error{errors.New("anything"), model.ErrClosed, sqlite.ErrClosed} {
 		if model.Deterministic(err) {
 			t.Errorf("%v is deterministic", err)
 		}
@@ -41,8 +41,8 @@ func TestDeterministic(t *testing.T) {
 // The error for a configurable limit contains the word "setting"; that for a fixed limit does not.
 func TestLimitErrorNamesSettings(t *testing.T) {
 	t.Parallel()
-	for name, want := range map[string]string{SettingMaxRows: "the limit of the setting sql.max_rows:", "sql.max_spool": "the limit sql.max_spool:"} {
-		if err := (&LimitError{Setting: name, Limit: 7, Unit: "rows"}); !strings.Contains(err.Error(), "more than 7 rows, "+want) {
+	for name, want := range map[string]string{model.SettingMaxRows: "the limit of the setting sql.max_rows:", "sql.max_spool": "the limit sql.max_spool:"} {
+		if err := (&model.LimitError{Setting: name, Limit: 7, Unit: "rows"}); !strings.Contains(err.Error(), "more than 7 rows, "+want) {
 			t.Errorf("%v does not say %q", err, want)
 		}
 	}
@@ -78,7 +78,7 @@ func TestDamageFoundByARead(t *testing.T) {
 		"create virtual table f using fts5(b, content='whole', content_rowid='a'); insert into f(rowid, b) values(1, 'x')")
 	image := snapshotOf(t, e)
 	content := delivered(t, image, t.TempDir())
-	if _, err := e.Query(t.Context(), SessionValues{}, "select b from f('x')", nil, new(rows)); err == nil {
+	if _, err := e.Query(t.Context(), model.SessionValues{}, "select b from f('x')", nil, new(rows)); err == nil {
 		t.Fatal("a virtual table that disagrees with its content is read")
 	}
 	if err := e.Damage(); err != nil {
@@ -93,10 +93,10 @@ func TestDamageFoundByARead(t *testing.T) {
 	if err := e.Damage(); err != nil {
 		t.Errorf("before a read of the damaged page: %v", err)
 	}
-	if _, err := e.Query(t.Context(), SessionValues{}, "select * from t", nil, new(rows)); !Damaged(err) {
+	if _, err := e.Query(t.Context(), model.SessionValues{}, "select * from t", nil, new(rows)); !model.Damaged(err) {
 		t.Fatalf("reading what is damaged: %v", err)
 	}
-	if err := e.Damage(); !Damaged(err) {
+	if err := e.Damage(); !model.Damaged(err) {
 		t.Errorf("afterwards the engine says %v", err)
 	}
 	if taken, err := e.set.Snapshot(); err == nil {

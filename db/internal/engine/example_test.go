@@ -9,15 +9,16 @@ import (
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // printer is a sink that prints rows.
-type printer struct{ columns []engine.Column }
+type printer struct{ columns []model.Column }
 
-func (p *printer) Columns(columns []engine.Column) error {
+func (p *printer) Columns(columns []model.Column) error {
 	p.columns = columns
 	return nil
 }
@@ -67,12 +68,12 @@ func Example() {
 				panic(err)
 			}
 			for _, r := range results {
-				if result := r.(*engine.Result); result.Err != nil && size == 1 {
+				if result := r.(*model.Result); result.Err != nil && size == 1 {
 					fmt.Printf("entry %d: %v\n", result.Index, result.Err)
 				}
 			}
 		}
-		if _, err := e.Query(context.Background(), engine.SessionValues{}, "select * from t", nil, new(printer)); err != nil {
+		if _, err := e.Query(context.Background(), model.SessionValues{}, "select * from t", nil, new(printer)); err != nil {
 			panic(err)
 		}
 		fmt.Printf("%d %x\n", e.Chain().Index, e.Chain().Hash>>48)

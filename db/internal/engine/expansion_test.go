@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/policy"
 )
 
@@ -23,7 +24,7 @@ func TestExpansion(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
-	l.budget = UnlimitedBudget()
+	l.budget = model.UnlimitedBudget()
 	l.must(e, "create table t(a); create table fired(a); create table wide("+listOf("c%d", 1900, ",")+")",
 		doubling("v", 14), doubling("É", 14), "create trigger tr after insert on fired begin insert into t select a from v9; end")
 	for _, test := range []struct {
@@ -88,7 +89,7 @@ func TestExpensive(t *testing.T) {
 	long := "insert into t values('" + strings.Repeat("x", policy.ShortText) + "')"
 	for text, want := range map[string]bool{"": false, "select 1; select 2": false, long: true, "select 1; " + long: true,
 		"select 1; alter table t rename to u": true, strings.Repeat("select 1; ", policy.ShortText): false} {
-		if got := Expensive(text); got != want {
+		if got := policy.Expensive(text); got != want {
 			t.Errorf("%.40q: got %t, want %t", text, got, want)
 		}
 	}

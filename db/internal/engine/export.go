@@ -31,7 +31,7 @@ type Export struct {
 // is for past states, to which no entries are applied. The caller must close the Export before the engine.
 func (e *Engine) Export(ctx context.Context, watch func(BackupState)) (*Export, error) {
 	if e.closed.Load() {
-		return nil, ErrClosed
+		return nil, model.ErrClosed
 	}
 	if err := cmp.Or(e.Quarantined(), e.Damage()); err != nil {
 		return nil, err

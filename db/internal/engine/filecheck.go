@@ -26,18 +26,18 @@ func (s *Set) UseLog(log Log) { s.log.Store(&log) }
 
 // checkPlace compares the state of a file with the position. It returns an error unless the file belongs to the
 // database. complete is the entry that the file must have.
-func (s *Set) checkPlace(id DatabaseID, g files.Generation, file *system.State) (complete raft.Index, _ error) {
+func (s *Set) checkPlace(id model.DatabaseID, g files.Generation, file *system.State) (complete raft.Index, _ error) {
 	s.mu.Lock()
 	stored, complete, position, exists := s.position.PlaceOf(id)
 	s.mu.Unlock()
 	if !exists {
-		return 0, ErrNoDatabase
+		return 0, model.ErrNoDatabase
 	}
 	switch at := file.Base.Applied; {
 	case files.Contradicts(file.Chain, stored),
 		at.Index > complete && at.Index <= position,
-		id == DefaultID && len(file.Databases().All) == 0,
-		id != DefaultID && (file.Cluster != s.root.Cluster() || at.Index < raft.Index(id)),
+		id == model.DefaultID && len(file.Databases().All) == 0,
+		id != model.DefaultID && (file.Cluster != s.root.Cluster() || at.Index < raft.Index(id)),
 		at.Index != stored.Index && s.isOfOther(at, id):
 		return 0, files.ForeignError(g, at.Index)
 	}
@@ -45,7 +45,7 @@ func (s *Set) checkPlace(id DatabaseID, g files.Generation, file *system.State) 
 }
 
 // isOfOther reports whether the log shows that an entry is not one of a database. The log may lack the entry.
-func (s *Set) isOfOther(entry raft.EntryID, id DatabaseID) bool {
+func (s *Set) isOfOther(entry raft.EntryID, id model.DatabaseID) bool {
 	log := s.log.Load()
 	if log == nil || entry.Index == raft.Index(id) {
 		return false
@@ -59,7 +59,7 @@ func (s *Set) isOfOther(entry raft.EntryID, id DatabaseID) bool {
 }
 
 // checkComplete is checkPlace, and also returns an error if the file lacks entries.
-func (s *Set) checkComplete(id DatabaseID, g files.Generation, file *system.State) error {
+func (s *Set) checkComplete(id model.DatabaseID, g files.Generation, file *system.State) error {
 	complete, err := s.checkPlace(id, g, file)
 	if at := file.Base.Applied.Index; err == nil && at < complete {
 		return files.BehindError(g, at, complete)
@@ -85,7 +85,7 @@ func (x *expectation) checkAgainst(g files.Generation, file, before *system.Stat
 func (e *Engine) openChecked(o sqlite.Options) (*sqlite.Conn, error) {
 	switches, g, before := e.expected.switches.Load(), e.generation.Load(), e.State()
 	conn, err := g.Open(o)
-	if e.id == DefaultID {
+	if e.id == model.DefaultID {
 		return conn, err
 	}
 	var file system.State

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/snapshot"
 )
@@ -49,7 +51,7 @@ func temporaryBytes(t *testing.T, e *Engine) (files int, size int64) {
 // A snapshot takes only the space of the pages that change, keeps no log, and outlasts a restore.
 func TestSnapshotNeedsNoCopy(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	l.must(e, fillLarge)
 	emptyLog(t, e)
 	want, err := os.ReadFile(copyOfFile(t, e))
@@ -102,7 +104,7 @@ func TestFullDiskEndsOnlyTheJob(t *testing.T) {
 	isFull.Store(true)
 	emptyLog(t, e)
 	_, err := bytesOf(image)
-	if _, size := temporaryBytes(t, e); !Full(err) || !image.HasFailed() || size > 0 || e.Damage() != nil {
+	if _, size := temporaryBytes(t, e); !files.Full(err) || !image.HasFailed() || size > 0 || e.Damage() != nil {
 		t.Errorf("the snapshot returns %v and takes %d bytes; the damage is %v", err, size, e.Damage())
 	}
 	if _, err := bytesOf(snapshotOf(t, e)); err != nil {
@@ -125,14 +127,14 @@ func TestShrinkEndsLargeJobs(t *testing.T) {
 	free.Store(e.config.Reserve)
 	noError(t, e.set.Shrink())
 	_, ended := bytesOf(large)
-	if _, err := bytesOf(small); err != nil || !Full(ended) {
+	if _, err := bytesOf(small); err != nil || !files.Full(ended) {
 		t.Errorf("the small snapshot returns %v, and the large one %v", err, ended)
 	}
 }
 
 func TestDropRowsEndsSnapshots(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	l.must(e, fillLarge)
 	image := snapshotOf(t, e)
 	noError(t, e.set.DropRows(e.Applied(), errors.New("the disk was full"), func(string) error { return nil }))
@@ -145,7 +147,7 @@ func TestDropRowsEndsSnapshots(t *testing.T) {
 // A page that the disk changes after the manifest was made reaches no receiver, and ends the use of the snapshot.
 func TestChangedPageEndsSnapshot(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	l.must(e, fillLarge)
 	emptyLog(t, e)
 	image := snapshotOf(t, e)

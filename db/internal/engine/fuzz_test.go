@@ -6,6 +6,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -36,7 +37,7 @@ func FuzzApply(f *testing.F) {
 	open := func() *Engine {
 		e := openEngine(f, Config{})
 		l := newLog(f)
-		l.bootstrap(map[string]string{SettingMaxSteps: "200000", SettingMaxRows: "10000"})
+		l.bootstrap(map[string]string{model.SettingMaxSteps: "200000", model.SettingMaxRows: "10000"})
 		l.script(hostileSchema, "insert into rt values(1, 0, 1, 0, 1), (2, 0, 1, 0, 1); insert into ft(body) values('a b'), ('c')")
 		for _, r := range l.apply(e) {
 			if r.Err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
@@ -34,7 +35,7 @@ type log struct {
 	// passed has the times as of the newest entry, as an engine would.
 	passed system.State
 	// session are the values of the session that the next commands are of, nil for a new one.
-	session *SessionValues
+	session *model.SessionValues
 	// budget is that of the next scripts, nil for the settings' one.
 	budget *commandpb.Budget
 	// rehearsed is that of the next command, or nil.
@@ -116,7 +117,7 @@ func (l *log) found(cluster string, settings map[string]string) raft.Entry {
 		Member:    &commandpb.Member{Id: 1, Name: "n1", Address: "127.0.0.1:4001", PublicKey: []byte("key of n1")},
 		Token:     &commandpb.MintToken{Id: []byte("standing"), Key: make([]byte, 32), Standing: true},
 		Authority: &commandpb.Authority{Number: 1, Certificate: []byte("authority 1")},
-		Execution: Newest().Execution(),
+		Execution: model.Newest().Execution(),
 	}}})
 }
 
@@ -151,22 +152,22 @@ func withArguments(text string, args ...argument) *sqlpb.Statement {
 func row(args ...argument) []byte { return withArguments("", args...).Args }
 
 // apply applies the entries that e has not applied and returns their results.
-func (l *log) apply(e *Engine) []*Result {
+func (l *log) apply(e *Engine) []*model.Result {
 	l.t.Helper()
 	results, err := e.set.Apply(l.entries[e.Applied():])
 	if err != nil {
 		l.t.Fatalf("applying: %v", err)
 	}
-	var list []*Result
+	var list []*model.Result
 	for _, r := range results {
-		result, _ := r.(*Result)
+		result, _ := r.(*model.Result)
 		list = append(list, result)
 	}
 	return list
 }
 
 // run adds a script, applies it and returns its result.
-func (l *log) run(e *Engine, texts ...string) *Result {
+func (l *log) run(e *Engine, texts ...string) *model.Result {
 	l.t.Helper()
 	l.script(texts...)
 	results := l.apply(e)
@@ -174,7 +175,7 @@ func (l *log) run(e *Engine, texts ...string) *Result {
 }
 
 // must is run for scripts that succeed.
-func (l *log) must(e *Engine, texts ...string) *Result {
+func (l *log) must(e *Engine, texts ...string) *model.Result {
 	l.t.Helper()
 	r := l.run(e, texts...)
 	if r.Err != nil {
@@ -185,13 +186,13 @@ func (l *log) must(e *Engine, texts ...string) *Result {
 
 // rows is a Sink that keeps everything.
 type rows struct {
-	columns []Column
+	columns []model.Column
 	rows    [][]any
 	// onRow is called for each row before it is kept.
 	onRow func() error
 }
 
-func (s *rows) Columns(columns []Column) error {
+func (s *rows) Columns(columns []model.Column) error {
 	s.columns = columns
 	return nil
 }

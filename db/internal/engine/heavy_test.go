@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -25,7 +26,7 @@ func numbersTo(n int) string {
 // not is an ordinary one.
 func TestBudget(t *testing.T) {
 	t.Parallel()
-	light := map[string]string{SettingLightSteps: "100000", SettingLightRows: "50", SettingLightBytes: "2000000"}
+	light := map[string]string{model.SettingLightSteps: "100000", model.SettingLightRows: "50", model.SettingLightBytes: "2000000"}
 	tests := map[string]bool{
 		"insert into t values(1)":                                                                                  false,
 		"insert into t " + numbersTo(50) + " select i from n":                                                      false,
@@ -59,7 +60,7 @@ func TestBudget(t *testing.T) {
 		}
 		before := rowsOf(t, e, "select count(*), max(a) from t")
 		r := l.run(e, sql)
-		if errors.Is(r.Err, ErrHeavy) != heavy || !heavy && r.Err != nil {
+		if errors.Is(r.Err, model.ErrHeavy) != heavy || !heavy && r.Err != nil {
 			t.Errorf("%.100s: %v, want heavy: %t", sql, r.Err, heavy)
 		}
 		if heavy && r.Session != nil {
@@ -89,7 +90,7 @@ func TestBudgetAtTheEnd(t *testing.T) {
 			if after := rowsOf(t, e, "select count(*) from t"); r.Err != nil && after != before {
 				t.Fatalf("%d rows with %d steps: %v, and the number of rows has changed from %s to %s", rows+1, steps, r.Err, before, after)
 			}
-			if runs++; errors.Is(r.Err, ErrHeavy) {
+			if runs++; errors.Is(r.Err, model.ErrHeavy) {
 				heavy++
 			}
 		}
@@ -104,19 +105,19 @@ func TestHeavyUsesNoNumber(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
-	l.bootstrap(map[string]string{SettingLightRows: "5"})
+	l.bootstrap(map[string]string{model.SettingLightRows: "5"})
 	l.must(e, "create table t(a)")
-	write := func(budget *commandpb.Budget) *Result {
+	write := func(budget *commandpb.Budget) *model.Result {
 		l.command(&commandpb.Command{Session: make([]byte, 16), Seq: 7, Digest: 9, Budget: budget, Body: &commandpb.Command_Script{Script: &commandpb.Script{
 			Statements: []*sqlpb.Statement{{Sql: "insert into t " + numbersTo(6) + " select i from n"}}}}})
 		return l.apply(e)[0]
 	}
 	for range 2 {
-		if r := write(nil); !errors.Is(r.Err, ErrHeavy) || r.Repeated {
+		if r := write(nil); !errors.Is(r.Err, model.ErrHeavy) || r.Repeated {
 			t.Fatalf("without a budget: %+v", r)
 		}
 	}
-	if r := write(&commandpb.Budget{Steps: 1e6, Rows: 5, Bytes: 1e6}); !errors.Is(r.Err, ErrHeavy) {
+	if r := write(&commandpb.Budget{Steps: 1e6, Rows: 5, Bytes: 1e6}); !errors.Is(r.Err, model.ErrHeavy) {
 		t.Errorf("with a budget of its own that is too small: %v", r.Err)
 	}
 	for _, repeated := range []bool{false, true} {
@@ -129,7 +130,7 @@ func TestHeavyUsesNoNumber(t *testing.T) {
 	}
 }
 
-func (l *log) try(ctx context.Context, e *Engine, texts ...string) (*Trial, error) {
+func (l *log) try(ctx context.Context, e *Engine, texts ...string) (*writer.Trial, error) {
 	s := new(commandpb.Script)
 	for _, text := range texts {
 		s.Statements = append(s.Statements, &sqlpb.Statement{Sql: text})
@@ -142,7 +143,7 @@ func TestTry(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
-	l.bootstrap(map[string]string{SettingLightRows: "5"})
+	l.bootstrap(map[string]string{model.SettingLightRows: "5"})
 	l.must(e, "create table t(a, b default (random()), c default current_timestamp); create table u(k primary key, v); create virtual table ft using fts5(body)")
 	l.must(e, "insert into u values(1, 2), (2, 3)")
 	for _, sql := range []string{
@@ -234,7 +235,7 @@ func TestTryWaitsAndEnds(t *testing.T) {
 		t.Error(err)
 	}
 	for range maxTrials {
-		if err := <-ended; !errors.Is(err, ErrClosed) {
+		if err := <-ended; !errors.Is(err, model.ErrClosed) {
 			t.Errorf("a trial of a closed engine: %v", err)
 		}
 	}
@@ -245,15 +246,15 @@ func TestTryIsLimited(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
-	l.bootstrap(map[string]string{SettingMaxSteps: "3000000", SettingMaxBytes: "1000000000"})
+	l.bootstrap(map[string]string{model.SettingMaxSteps: "3000000", model.SettingMaxBytes: "1000000000"})
 	l.must(e, "create table t(a)")
 	e.disk.FreeSpace = func(string) (int64, error) { return 40 << 20, nil }
-	if _, err := l.try(t.Context(), e, "insert into t "+numbersTo(100)+" select randomblob(1000000) from n"); !errors.Is(err, ErrTrialSpace) {
+	if _, err := l.try(t.Context(), e, "insert into t "+numbersTo(100)+" select randomblob(1000000) from n"); !errors.Is(err, files.ErrTrialSpace) {
 		t.Errorf("changes that are larger than the disk: %v", err)
 	}
 	tried, err := l.try(t.Context(), e, "insert into t "+endless+"count(*) from n")
-	var limit *LimitError
-	if err != nil || !errors.As(tried.Result.Err, &limit) || limit.Setting != SettingMaxSteps {
+	var limit *model.LimitError
+	if err != nil || !errors.As(tried.Result.Err, &limit) || limit.Setting != model.SettingMaxSteps {
 		t.Errorf("an endless statement: %+v, %v", tried, err)
 	}
 	e, l = openEngine(t, Config{ReaderTimeout: 50 * time.Millisecond}), newLog(t)

@@ -64,14 +64,14 @@ func TestLimits(t *testing.T) {
 	}
 	e := openEngine(t, Config{})
 	l := newLog(t)
-	l.bootstrap(map[string]string{SettingMaxParameters: "100", SettingMaxStatement: "40000", SettingMaxValue: strconv.Itoa(value), SettingRecursiveTriggers: "on"})
+	l.bootstrap(map[string]string{model.SettingMaxParameters: "100", model.SettingMaxStatement: "40000", model.SettingMaxValue: strconv.Itoa(value), model.SettingRecursiveTriggers: "on"})
 	l.script("create table t(a); create table wide(a, b); create table one(a); insert into one values(1); create table deep(n)",
 		"create trigger deeper after insert on deep when new.n > 1 begin insert into deep values(new.n - 1); end")
 	l.apply(e)
 	for _, test := range tests {
-		l.configure(e, map[string]string{SettingMaxRows: ""})
+		l.configure(e, map[string]string{model.SettingMaxRows: ""})
 		if strings.HasPrefix(test.name, "rows") {
-			l.configure(e, map[string]string{SettingMaxRows: strconv.Itoa(test.limit)})
+			l.configure(e, map[string]string{model.SettingMaxRows: strconv.Itoa(test.limit)})
 		}
 		for _, n := range []int{test.limit, test.limit + 1} {
 			sql := test.sql(n)
@@ -83,7 +83,7 @@ func TestLimits(t *testing.T) {
 			l.statement(sql, args...)
 			ways["apply"] = l.apply(e)[0].Err
 			if !test.writes {
-				_, ways["query"] = e.Query(t.Context(), SessionValues{}, sql, row(args...), new(rows))
+				_, ways["query"] = e.Query(t.Context(), model.SessionValues{}, sql, row(args...), new(rows))
 			}
 			for way, err := range ways {
 				if n == test.limit && err != nil || n > test.limit && (err == nil || !strings.Contains(err.Error(), test.says)) {
@@ -99,13 +99,13 @@ func TestLongPatternsCountAsSteps(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
-	l.bootstrap(map[string]string{SettingMaxSteps: "1000000"})
+	l.bootstrap(map[string]string{model.SettingMaxSteps: "1000000"})
 	l.apply(e)
-	l.budget = UnlimitedBudget()
+	l.budget = model.UnlimitedBudget()
 	for pattern, tooLarge := range map[string]bool{"'%b%'": false, "'%" + strings.Repeat("a_", 2000) + "b%'": true} {
 		err := l.run(e, "select printf('%.*c', 1000000, 'a') like "+pattern).Err
-		var limit *LimitError
-		if errors.As(err, &limit) != tooLarge || tooLarge && limit.Setting != SettingMaxSteps {
+		var limit *model.LimitError
+		if errors.As(err, &limit) != tooLarge || tooLarge && limit.Setting != model.SettingMaxSteps {
 			t.Errorf("%.10s: %v", pattern, err)
 		}
 	}
@@ -116,16 +116,16 @@ func TestLimitOfArguments(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
-	l.bootstrap(map[string]string{SettingMaxValue: strconv.Itoa(model.LeastValue)})
+	l.bootstrap(map[string]string{model.SettingMaxValue: strconv.Itoa(model.LeastValue)})
 	l.apply(e)
 	for n, tooLarge := range map[int]bool{model.LeastValue: false, model.LeastValue + 1: true} {
 		for _, arg := range []argument{blob(make([]byte, n)), text(strings.Repeat("x", n))} {
 			l.statement("select length(?)", arg)
 			applied := l.apply(e)[0].Err
-			_, queried := e.Query(t.Context(), SessionValues{}, "select length(?)", row(arg), new(rows))
+			_, queried := e.Query(t.Context(), model.SessionValues{}, "select length(?)", row(arg), new(rows))
 			for way, err := range map[string]error{"apply": applied, "query": queried} {
-				var limit *LimitError
-				if errors.As(err, &limit) != tooLarge || tooLarge && limit.Setting != SettingMaxValue {
+				var limit *model.LimitError
+				if errors.As(err, &limit) != tooLarge || tooLarge && limit.Setting != model.SettingMaxValue {
 					t.Errorf("%s of %d bytes: %v", way, n, err)
 				}
 			}
@@ -138,7 +138,7 @@ func TestLimitOfResults(t *testing.T) {
 	t.Parallel()
 	l, e := openAt(t, 2)
 	const header = 1 + 3 // the tag of a blob and its length
-	for n, dropped := range map[int]bool{MaxResultBytes - header: false, MaxResultBytes - header + 1: true} {
+	for n, dropped := range map[int]bool{model.MaxResultBytes - header: false, model.MaxResultBytes - header + 1: true} {
 		r := l.must(e, fmt.Sprintf("select zeroblob(%d)", n)).Statements[0]
 		if r.RowsDropped != dropped || (len(r.Rows) == 0) != dropped {
 			t.Errorf("a blob of %d bytes: %d bytes of rows, dropped %t", n, len(r.Rows), r.RowsDropped)
@@ -150,7 +150,7 @@ func TestLimitOfResults(t *testing.T) {
 func TestSettingOfDuration(t *testing.T) {
 	t.Parallel()
 	for value, good := range map[string]bool{"1s": true, "1h30m": true, "": true, "999ms": false, "-1h": false, "10": false, "soon": false} {
-		if err := CheckSettings(map[string]string{SettingReplaceAfter: value}); (err == nil) != good || err != nil && !strings.Contains(err.Error(), "at least 1s") {
+		if err := model.CheckSettings(map[string]string{model.SettingReplaceAfter: value}); (err == nil) != good || err != nil && !strings.Contains(err.Error(), "at least 1s") {
 			t.Errorf("%q: %v", value, err)
 		}
 	}
@@ -160,42 +160,42 @@ func TestSettingOfDuration(t *testing.T) {
 func TestSettingBounds(t *testing.T) {
 	t.Parallel()
 	bounds := map[string]struct{ least, largest int64 }{
-		SettingMaxRows: {1, math.MaxInt64}, SettingMaxSteps: {1000, math.MaxInt64}, SettingMaxValue: {model.LeastValue, model.LargestValue},
-		SettingMaxStatement: {model.LeastStatement, model.LargestStatement}, SettingMaxParameters: {model.LeastParameters, model.LargestParameters},
-		SettingTargetVoters: {0, model.LargestTarget}, SettingMaxBytes: {model.LargestValue, math.MaxInt64}, SettingLightSteps: {model.LeastLightSteps, math.MaxInt64},
-		SettingLightRows: {1, math.MaxInt64}, SettingLightBytes: {1, math.MaxInt64}, SettingMaxResult: {MaxResultBytes, model.LargestValue},
-		SettingMaxDatabases: {0, model.MostDatabases}, SettingDatabaseBytes: {model.LeastDatabaseBytes, math.MaxInt64},
+		model.SettingMaxRows: {1, math.MaxInt64}, model.SettingMaxSteps: {1000, math.MaxInt64}, model.SettingMaxValue: {model.LeastValue, model.LargestValue},
+		model.SettingMaxStatement: {model.LeastStatement, model.LargestStatement}, model.SettingMaxParameters: {model.LeastParameters, model.LargestParameters},
+		model.SettingTargetVoters: {0, model.LargestTarget}, model.SettingMaxBytes: {model.LargestValue, math.MaxInt64}, model.SettingLightSteps: {model.LeastLightSteps, math.MaxInt64},
+		model.SettingLightRows: {1, math.MaxInt64}, model.SettingLightBytes: {1, math.MaxInt64}, model.SettingMaxResult: {model.MaxResultBytes, model.LargestValue},
+		model.SettingMaxDatabases: {0, model.MostDatabases}, model.SettingDatabaseBytes: {model.LeastDatabaseBytes, math.MaxInt64},
 	}
 	for value, good := range map[string]bool{"read": true, "admin": true, "": true, "king": false, "3": false} {
-		if err := CheckSettings(map[string]string{SettingLearnerRole: value}); (err == nil) != good {
+		if err := model.CheckSettings(map[string]string{model.SettingLearnerRole: value}); (err == nil) != good {
 			t.Errorf("role %q: %v", value, err)
 		}
 	}
 	for value, good := range map[string]bool{"auto": true, "manual": true, "": true, "off": false} {
-		if err := CheckSettings(map[string]string{SettingUpgrade: value}); (err == nil) != good {
+		if err := model.CheckSettings(map[string]string{model.SettingUpgrade: value}); (err == nil) != good {
 			t.Errorf("upgrade %q: %v", value, err)
 		}
 	}
 	for value, good := range map[string]bool{"exclusive": true, "concurrent": true, "": true, "on": false} {
-		if err := CheckSettings(map[string]string{SettingTransactions: value}); (err == nil) != good {
+		if err := model.CheckSettings(map[string]string{model.SettingTransactions: value}); (err == nil) != good {
 			t.Errorf("transactions %q: %v", value, err)
 		}
 	}
 	for value, good := range map[string]bool{"node": true, "100ms": true, "1h": true, "": true, "99ms": false, "0": false, "30": false} {
-		for _, name := range []string{SettingTransactionTime, SettingReaderTimeout} {
-			if err := CheckSettings(map[string]string{name: value}); (err == nil) != good {
+		for _, name := range []string{model.SettingTransactionTime, model.SettingReaderTimeout} {
+			if err := model.CheckSettings(map[string]string{name: value}); (err == nil) != good {
 				t.Errorf("%s %q: %v", name, value, err)
 			}
 		}
 	}
 	for value, good := range map[string]bool{"n1": true, "n1, 2,site b": true, "": true, " ": false, "n1,": false, "n1,,n2": false, "n1, n1": false} {
-		if err := CheckSettings(map[string]string{SettingLeaders: value}); (err == nil) != good {
+		if err := model.CheckSettings(map[string]string{model.SettingLeaders: value}); (err == nil) != good {
 			t.Errorf("leaders %q: %v", value, err)
 		}
 	}
 	for name, fallback := range model.SettingDefaults {
 		b, isLimit := bounds[name]
-		if !isLimit && name != SettingLearnerRole && name != SettingUpgrade && name != SettingTransactions && name != SettingLeaders {
+		if !isLimit && name != model.SettingLearnerRole && name != model.SettingUpgrade && name != model.SettingTransactions && name != model.SettingLeaders {
 			if _, err := time.ParseDuration(fallback); err != nil && fallback != "on" && fallback != "off" && fallback != model.LimitOfNode {
 				t.Errorf("%s is in no list of bounds", name)
 			}
@@ -205,7 +205,7 @@ func TestSettingBounds(t *testing.T) {
 		}
 		for value, good := range map[string]bool{strconv.FormatInt(b.least, 10): true, strconv.FormatInt(b.largest, 10): true, fallback: true, "": true,
 			strconv.FormatInt(b.least-1, 10): false, strconv.FormatUint(uint64(b.largest)+1, 10): false, "1e6": false, "-1": false, " 5000": false} {
-			err := CheckSettings(map[string]string{name: value})
+			err := model.CheckSettings(map[string]string{name: value})
 			if (err == nil) != good || err != nil && (!strings.Contains(err.Error(), name) || !strings.Contains(err.Error(), strconv.FormatInt(b.least, 10))) {
 				t.Errorf("%s=%q: %v", name, value, err)
 			}

@@ -64,7 +64,7 @@ func (s engineSide) exec(sql string) error {
 	return err
 }
 
-func (s engineSide) apply(sql string) (*Result, error) {
+func (s engineSide) apply(sql string) (*model.Result, error) {
 	s.log.entries = s.log.entries[:0:0]
 	s.log.script(sql)
 	s.log.entries[0].ID.Index = s.engine.Applied() + 1
@@ -72,7 +72,7 @@ func (s engineSide) apply(sql string) (*Result, error) {
 	if err != nil {
 		s.log.t.Fatalf("applying %q: %v", sql, err)
 	}
-	r := results[0].(*Result)
+	r := results[0].(*model.Result)
 	if r.Session != nil {
 		s.log.session = r.Session
 	}
@@ -84,7 +84,7 @@ func (s engineSide) query(sql string) (logicRows, error) {
 	if err != nil {
 		return logicRows{}, err
 	}
-	if piece.Class == Write {
+	if piece.Class == model.Write {
 		return s.entryRows(sql)
 	}
 	values := s.engine.NewSessionValues()
@@ -96,7 +96,7 @@ func (s engineSide) query(sql string) (logicRows, error) {
 		return read, err
 	}
 	applied, err := s.entryRows(sql)
-	var policy *PolicyError
+	var policy *model.PolicyError
 	if errors.As(err, &policy) && strings.HasSuffix(policy.Feature, " in a write") {
 		return read, nil
 	}
@@ -114,7 +114,7 @@ func (s engineSide) entryRows(sql string) (got logicRows, err error) {
 	}
 	last := result.Statements[len(result.Statements)-1]
 	if last.RowsDropped {
-		return got, fmt.Errorf("more than %d bytes of rows", MaxResultBytes)
+		return got, fmt.Errorf("more than %d bytes of rows", model.MaxResultBytes)
 	}
 	got.columns = len(last.Columns)
 	decoded, err := wire.DecodeRows(last.Rows, got.columns, last.RowCount)
@@ -128,7 +128,7 @@ func (s engineSide) entryRows(sql string) (got logicRows, err error) {
 // logicSink is a Sink that keeps rows.
 type logicSink logicRows
 
-func (s *logicSink) Columns(columns []Column) error {
+func (s *logicSink) Columns(columns []model.Column) error {
 	s.columns = len(columns)
 	return nil
 }

@@ -20,7 +20,7 @@ const closedPerRound = 32
 // is gone when it is closed. What the node still has is written again. Otherwise a named database gets an outage, and
 // the loss of default quarantines the node. round counts the calls: closed databases take turns.
 func (s *Set) CheckFiles(ctx context.Context, round int) error {
-	ids := []DatabaseID{DefaultID}
+	ids := []model.DatabaseID{model.DefaultID}
 	for _, e := range s.open.engines() {
 		ids = append(ids, e.id)
 	}
@@ -54,7 +54,7 @@ func (s *Set) whileUsable(ctx context.Context, f func() error) error {
 }
 
 // checkFilesOf is CheckFiles for one database. The caller must hold s.applying.
-func (s *Set) checkFilesOf(id DatabaseID) error {
+func (s *Set) checkFilesOf(id model.DatabaseID) error {
 	if _, exists := s.catalog.Load().ByID[id]; !exists || s.Outage(id) != nil {
 		return nil
 	}
@@ -63,15 +63,15 @@ func (s *Set) checkFilesOf(id DatabaseID) error {
 		err = e.checkOpenFiles(err)
 	}
 	switch {
-	case !Damaged(err):
+	case !model.Damaged(err):
 		return err
-	case id != DefaultID:
+	case id != model.DefaultID:
 		s.beginOutage(id, err)
 		return nil
 	}
 	s.root.log.Error("the database default is lost: this node needs a snapshot", "err", err)
 	for _, e := range s.Awake() {
-		e.Quarantine(Chain{}, err)
+		e.Quarantine(model.Chain{}, err)
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func (e *Engine) checkOpenFiles(missing error) error {
 		return model.Damagef("%s was deleted, moved or replaced while it was in use", e.file())
 	case isLogLost:
 		return e.saveLog()
-	case Damaged(missing):
+	case model.Damaged(missing):
 		e.log.Warn("the pointer to the file of the database is lost, and is written again", "err", missing)
 		return e.generation.Load().Commit(wal.OS())
 	}

@@ -60,9 +60,9 @@ func (e *Engine) measure(conn *sqlite.Conn, m measurement) (_ int64, err error) 
 
 // LimitedSize returns the size of a database that its limit applies to, also if it has no limit. It opens a closed
 // database for a moment if it has not been measured since the start or since a snapshot.
-func (s *Set) LimitedSize(id DatabaseID) (bytes int64, err error) {
+func (s *Set) LimitedSize(id model.DatabaseID) (bytes int64, err error) {
 	loaded := s.engine(id)
-	wasClosed := id != DefaultID && (loaded == nil || !loaded.isOpen.Load())
+	wasClosed := id != model.DefaultID && (loaded == nil || !loaded.isOpen.Load())
 	e, err := s.Engine(id)
 	if err != nil {
 		return 0, err

@@ -20,7 +20,7 @@ import (
 func TestEndlessWriteIsTooLarge(t *testing.T) {
 	t.Parallel()
 	l := newLog(t)
-	l.bootstrap(map[string]string{SettingMaxSteps: "100000"})
+	l.bootstrap(map[string]string{model.SettingMaxSteps: "100000"})
 	l.script("create table t(a); create virtual table ft using fts5(body)")
 	l.script("insert into t values(1)")
 	l.script("insert into t with recursive endless(n) as (select 1 union all select n + 1 from endless) select n from endless")
@@ -28,7 +28,7 @@ func TestEndlessWriteIsTooLarge(t *testing.T) {
 	l.script("insert into t with recursive endless(n) as (select 1 union all select n + 1 from endless) select count(*) from endless")
 	l.script("with recursive endless(n) as (select 1 union all select n + 1 from endless) select count(*) from endless")
 	l.script("insert into t values(3)")
-	var chains []Chain
+	var chains []model.Chain
 	for _, size := range []int{100, 1} {
 		e := openEngine(t, Config{})
 		for int(e.Applied()) < len(l.entries) {
@@ -38,9 +38,9 @@ func TestEndlessWriteIsTooLarge(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, any := range results {
-				r := any.(*Result)
-				var limit *LimitError
-				tooLarge := errors.As(r.Err, &limit) && limit.Setting == SettingMaxSteps && limit.Limit == 100000 && r.Code == sqlite.CodeTooBig
+				r := any.(*model.Result)
+				var limit *model.LimitError
+				tooLarge := errors.As(r.Err, &limit) && limit.Setting == model.SettingMaxSteps && limit.Limit == 100000 && r.Code == sqlite.CodeTooBig
 				if want := r.Index == 4 || r.Index == 6 || r.Index == 7; tooLarge != want {
 					t.Errorf("batch size %d, entry %d: %v", size, r.Index, r.Err)
 				}
@@ -123,8 +123,8 @@ func TestMaxRows(t *testing.T) {
 			insert into many `+ten)
 		writerOf(e).State.Limits.MaxRows = 9
 		r := l.run(e, sql)
-		var limit *LimitError
-		if errors.As(r.Err, &limit) != tooLarge || tooLarge && (limit.Setting != SettingMaxRows || r.Extended != sqlite.CodeTooBig) {
+		var limit *model.LimitError
+		if errors.As(r.Err, &limit) != tooLarge || tooLarge && (limit.Setting != model.SettingMaxRows || r.Extended != sqlite.CodeTooBig) {
 			t.Errorf("%q: %v, want too large: %t", sql, r.Err, tooLarge)
 		}
 	}
@@ -149,7 +149,7 @@ func TestFullSequence(t *testing.T) {
 	if got := rowsOf(t, e, "select (select group_concat(a) from t), (select seq from sqlite_sequence)"); got != "1,2|1" {
 		t.Errorf("rows %s", got)
 	}
-	if r := l.run(e, "insert into t(rowid) values(9223372036854775807)"); r.Err == nil || !errors.As(r.Err, new(*VetoError)) {
+	if r := l.run(e, "insert into t(rowid) values(9223372036854775807)"); r.Err == nil || !errors.As(r.Err, new(*model.VetoError)) {
 		t.Errorf("rowid %d: %v", int64(math.MaxInt64), r.Err)
 	}
 }
@@ -160,9 +160,9 @@ func TestMeterIsLinear(t *testing.T) {
 	t.Parallel()
 	const rows = 900
 	sql := "insert into t values(0, 0)" + strings.Repeat(", (abs(1), vector('[1]'))", rows)
-	for version, linear := range map[uint32]bool{3: false, NewestVersion: true} {
+	for version, linear := range map[uint32]bool{3: false, model.NewestVersion: true} {
 		l, e := openAt(t, version)
-		l.budget = UnlimitedBudget()
+		l.budget = model.UnlimitedBudget()
 		l.must(e, "create table t(a, b)", sql)
 		if visited := writerOf(e).VisitedRegisters(); visited <= 2*rows*writer.RegistersPerCount != linear {
 			t.Errorf("version %d visits %d registers", version, visited)
@@ -173,11 +173,11 @@ func TestMeterIsLinear(t *testing.T) {
 // Large values also make a script heavy if its registers are measured only for some rows.
 func TestSampledValuesCount(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	l.must(e, "create table t(a); create table wide(a"+numberedCopies(600, ", c#")+")",
 		"insert into t values(1)"+strings.Repeat(", (1)", 39))
 	writerOf(e).State.Limits.Light.Bytes = 1 << 20
-	if r := l.run(e, "insert into wide(a) select zeroblob(50000 + a) from t"); !errors.Is(r.Err, ErrHeavy) {
+	if r := l.run(e, "insert into wide(a) select zeroblob(50000 + a) from t"); !errors.Is(r.Err, model.ErrHeavy) {
 		t.Errorf("got %v", r.Err)
 	}
 }
@@ -187,7 +187,7 @@ func TestEndlessContent(t *testing.T) {
 	t.Parallel()
 	const rebuild = "insert into f(f) values('rebuild')"
 	open := func(maxSteps int64) (*Engine, *log) {
-		e, l := openWithTable(t, map[string]string{SettingMaxSteps: fmt.Sprint(maxSteps)})
+		e, l := openWithTable(t, map[string]string{model.SettingMaxSteps: fmt.Sprint(maxSteps)})
 		l.must(e, `create view v as with recursive n(i) as (select 1 union all select i from n)
 			select 1 id, sum(i) a from n;
 			create virtual table f using fts5(a, content=v, content_rowid=id)`)
@@ -196,12 +196,12 @@ func TestEndlessContent(t *testing.T) {
 	c := &commandpb.Command{Body: &commandpb.Command_Script{Script: new(commandpb.Script)}}
 	c.GetScript().Statements = append(c.GetScript().Statements, withArguments(rebuild))
 	e, _ := open(10_000)
-	if trial, err := e.Try(t.Context(), c); err != nil || !errors.As(trial.Result.Err, new(*LimitError)) {
+	if trial, err := e.Try(t.Context(), c); err != nil || !errors.As(trial.Result.Err, new(*model.LimitError)) {
 		t.Errorf("the trial returns %+v, %v", trial, err)
 	}
 	e, l := open(1 << 60)
 	inTransaction := func(ctx context.Context, sql string) error {
-		x, args := l.begin(e), NewArguments(withArguments(sql))
+		x, args := l.begin(e), model.NewArguments(withArguments(sql))
 		defer x.Kill(context.Canceled)
 		_, _, err := x.Run(ctx, x.stamp(), sql, &args)
 		return err

@@ -32,7 +32,7 @@ func Open(config Config) (*Engine, error) { return openDefault(config, nil) }
 // openDefault opens the database "default" of a Set, or a single database if s is nil.
 func openDefault(config Config, s *Set) (*Engine, error) {
 	config = config.withDefaults()
-	config.variants = make(map[model.Execution]Version)
+	config.variants = make(map[model.Execution]model.Version)
 	for _, v := range config.Versions {
 		if err := v.Library.SelfTest(); err != nil {
 			return nil, fmt.Errorf("testing SQLite %s: %w", v.Library.Version, err)
@@ -107,7 +107,7 @@ func (e *Engine) open(found files.Generation, changesDir string, openFile fileOp
 		Generation:    e.generation.Load,
 		Lifetime:      func() context.Context { return e.lifetime.Load() },
 		Refusal:       e.Quarantined,
-		KeepsIdle:     func(idle int) bool { return e.id == DefaultID || e.set.open.keepsIdle(e, idle) },
+		KeepsIdle:     func(idle int) bool { return e.id == model.DefaultID || e.set.open.keepsIdle(e, idle) },
 		HasNeighbours: func() bool { return e.set != nil && e.set.HasSeveral() },
 		Used:          e.markUsed,
 		Failed:        e.noteDamage,
@@ -248,7 +248,7 @@ const namedCacheBytes = 4 << 20
 func (e *Engine) reserved(o sqlite.Options) sqlite.Options {
 	o.Memory, o.TempDir = &e.config.Memory.Writer, e.disk.TempDir()
 	o.CacheBytes = min(o.CacheBytes, int(e.config.Memory.Limit()/writerCacheShare))
-	if e.id != DefaultID {
+	if e.id != model.DefaultID {
 		o.CacheBytes = min(o.CacheBytes, namedCacheBytes)
 	}
 	return o

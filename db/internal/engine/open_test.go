@@ -4,6 +4,8 @@ import (
 	"log/slog"
 	"path/filepath"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
 // An Engine without a Set restores a snapshot, applies entries up to the first one about databases, and keeps them.
@@ -33,7 +35,7 @@ func TestOpenWithoutSet(t *testing.T) {
 	results, err := e.Apply(l.entries[e.Applied():])
 	wantIs(t, err, errNeedsSet)
 	noError(t, e.Close())
-	wantIs(t, e.Restore(image.Meta(), image), ErrClosed)
+	wantIs(t, e.Restore(image.Meta(), image), model.ErrClosed)
 
 	e = open()
 	if got := rowsOf(t, e, "select a from t"); got != "1 2" || len(results) != 1 || e.Applied() != 3 {

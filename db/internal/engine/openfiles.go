@@ -31,15 +31,15 @@ type openFiles struct {
 	count atomic.Int64
 
 	mu   sync.Mutex // guards the fields below, and changes of Engine.isOpen
-	open map[DatabaseID]*Engine
+	open map[model.DatabaseID]*Engine
 	// sizes contains the size of each named database when it was last closed.
-	sizes map[DatabaseID]int64
+	sizes map[model.DatabaseID]int64
 }
 
 func newOpenFiles(root *Engine) *openFiles {
 	return &openFiles{
 		root: root, limit: root.config.MaxOpen, began: time.Now(), grown: make(chan struct{}, 1),
-		open: make(map[DatabaseID]*Engine), sizes: make(map[DatabaseID]int64),
+		open: make(map[model.DatabaseID]*Engine), sizes: make(map[model.DatabaseID]int64),
 	}
 }
 
@@ -61,7 +61,7 @@ func (o *openFiles) markUsed(e *Engine) {
 
 // AdmitTransaction returns an error if transactions keep the files of too many other databases open (Config.MaxLocked).
 func (e *Engine) AdmitTransaction() error {
-	if e.id == DefaultID {
+	if e.id == model.DefaultID {
 		return nil
 	}
 	most, locked := e.set.open.root.config.MaxLocked, 0
@@ -104,14 +104,14 @@ func (o *openFiles) engines() []*Engine {
 	return slices.Collect(maps.Values(o.open))
 }
 
-func (o *openFiles) setSize(id DatabaseID, bytes int64) {
+func (o *openFiles) setSize(id model.DatabaseID, bytes int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.sizes[id] = bytes
 }
 
 // forget removes a database that was dropped.
-func (o *openFiles) forget(id DatabaseID) {
+func (o *openFiles) forget(id model.DatabaseID) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	delete(o.sizes, id)
@@ -120,7 +120,7 @@ func (o *openFiles) forget(id DatabaseID) {
 }
 
 // sizeOf returns the size of the files of a named database.
-func (o *openFiles) sizeOf(id DatabaseID) int64 {
+func (o *openFiles) sizeOf(id model.DatabaseID) int64 {
 	o.mu.Lock()
 	e, size := o.open[id], o.sizes[id]
 	o.mu.Unlock()

@@ -50,7 +50,7 @@ func TestOptimizeWithoutEffect(t *testing.T) {
 		l, e := openAt(t, version)
 		l.must(e, optimizedSchema, fmt.Sprintf(optimizedRows, 100), text)
 		piece, _, err := e.Next(t.Context(), text)
-		if tables := rowsOf(t, e, "select count(*) from sqlite_schema where name like 'sqlite_stat%'"); err != nil || piece.Class != Read || tables != "0" {
+		if tables := rowsOf(t, e, "select count(*) from sqlite_schema where name like 'sqlite_stat%'"); err != nil || piece.Class != model.Read || tables != "0" {
 			t.Errorf("%s in version %d is a %v and creates %s tables: %v", text, version, piece.Class, tables, err)
 		}
 	}

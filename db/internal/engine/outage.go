@@ -17,7 +17,7 @@ import (
 // OutageError is the error of all uses of a database with an outage, and the result of its entries. It matches
 // ErrQuarantined.
 type OutageError struct {
-	Database Database
+	Database model.Database
 	// Cause is what is wrong with the file. It is no part of the text, because it contains paths of the node.
 	Cause error
 	// Lost reports that no voter has an intact copy, see Set.SetLost.
@@ -61,12 +61,12 @@ func (e *OutageError) Is(target error) bool { return target == ErrQuarantined }
 type outageTable struct {
 	mu sync.Mutex // serializes changes
 	// all is replaced and never modified.
-	all atomic.Pointer[map[DatabaseID]*OutageError]
+	all atomic.Pointer[map[model.DatabaseID]*OutageError]
 	// begun holds a signal when an outage has begun.
 	begun chan struct{}
 }
 
-func (o *outageTable) of(id DatabaseID) *OutageError {
+func (o *outageTable) of(id model.DatabaseID) *OutageError {
 	if all := o.all.Load(); all != nil {
 		return (*all)[id]
 	}
@@ -74,11 +74,11 @@ func (o *outageTable) of(id DatabaseID) *OutageError {
 }
 
 // change calls f with a copy of all outages, which then replaces them.
-func (o *outageTable) change(f func(map[DatabaseID]*OutageError)) {
+func (o *outageTable) change(f func(map[model.DatabaseID]*OutageError)) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	all := make(map[DatabaseID]*OutageError)
-	before := cmp.Or(o.all.Load(), new(map[DatabaseID]*OutageError))
+	all := make(map[model.DatabaseID]*OutageError)
+	before := cmp.Or(o.all.Load(), new(map[model.DatabaseID]*OutageError))
 	maps.Copy(all, *before)
 	f(all)
 	o.all.Store(&all)
@@ -94,20 +94,20 @@ func (o *outageTable) change(f func(map[DatabaseID]*OutageError)) {
 	}
 }
 
-func (o *outageTable) end(id DatabaseID) {
-	o.change(func(all map[DatabaseID]*OutageError) { delete(all, id) })
+func (o *outageTable) end(id model.DatabaseID) {
+	o.change(func(all map[model.DatabaseID]*OutageError) { delete(all, id) })
 }
 
 // Outage returns the outage of a database, or nil. A file is checked when it is opened, so one that was not used may
 // have none yet.
-func (s *Set) Outage(id DatabaseID) *OutageError { return s.outages.of(id) }
+func (s *Set) Outage(id model.DatabaseID) *OutageError { return s.outages.of(id) }
 
 // OutageBegun returns a channel that holds a signal when an outage has begun or is retried. It is for one receiver.
 func (s *Set) OutageBegun() <-chan struct{} { return s.outages.begun }
 
 // beginOutage stops the use of a named database, and returns its outage.
-func (s *Set) beginOutage(id DatabaseID, cause error) (o *OutageError) {
-	s.outages.change(func(all map[DatabaseID]*OutageError) {
+func (s *Set) beginOutage(id model.DatabaseID, cause error) (o *OutageError) {
+	s.outages.change(func(all map[model.DatabaseID]*OutageError) {
 		o = all[id]
 		if o == nil {
 			o = s.newOutage(id, cause)
@@ -117,7 +117,7 @@ func (s *Set) beginOutage(id DatabaseID, cause error) (o *OutageError) {
 	return o
 }
 
-func (s *Set) newOutage(id DatabaseID, cause error) *OutageError {
+func (s *Set) newOutage(id model.DatabaseID, cause error) *OutageError {
 	d := s.catalog.Load().ByID[id]
 	d.ID = id
 	o := &OutageError{Database: d, Cause: cause, tried: make(chan struct{})}
@@ -134,7 +134,7 @@ func (s *Set) newOutage(id DatabaseID, cause error) *OutageError {
 // SetLost ends the attempt to repair a database that has begun with an outage. lost reports that neither the log nor
 // any voter can help.
 func (s *Set) SetLost(o *OutageError, lost bool) {
-	s.outages.change(func(all map[DatabaseID]*OutageError) {
+	s.outages.change(func(all map[model.DatabaseID]*OutageError) {
 		if id := o.Database.ID; all[id] == o {
 			all[id] = &OutageError{o.Database, o.Cause, lost, o.tried}
 		}
@@ -142,8 +142,8 @@ func (s *Set) SetLost(o *OutageError, lost bool) {
 }
 
 // Retry forgets the result of the attempts to repair a database, and returns its outage, or nil.
-func (s *Set) Retry(id DatabaseID) (o *OutageError) {
-	s.outages.change(func(all map[DatabaseID]*OutageError) {
+func (s *Set) Retry(id model.DatabaseID) (o *OutageError) {
+	s.outages.change(func(all map[model.DatabaseID]*OutageError) {
 		if old := all[id]; old != nil {
 			o = &OutageError{Database: old.Database, Cause: old.Cause, tried: make(chan struct{})}
 			all[id] = o
@@ -153,7 +153,7 @@ func (s *Set) Retry(id DatabaseID) (o *OutageError) {
 }
 
 // DamageOf returns the cause of the outage of a database, or else the damage that a read has found in it, or nil.
-func (s *Set) DamageOf(id DatabaseID) error {
+func (s *Set) DamageOf(id model.DatabaseID) error {
 	if o := s.Outage(id); o != nil {
 		return o.Cause
 	}
@@ -164,7 +164,7 @@ func (s *Set) DamageOf(id DatabaseID) error {
 }
 
 // DamagedDatabases returns the named databases for which DamageOf returns an error, in the order of their names.
-func (s *Set) DamagedDatabases() (damaged []Database) {
+func (s *Set) DamagedDatabases() (damaged []model.Database) {
 	for _, d := range s.catalog.Load().All[1:] {
 		if s.DamageOf(d.ID) != nil {
 			damaged = append(damaged, d)

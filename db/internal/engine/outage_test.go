@@ -11,6 +11,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
 )
@@ -33,7 +34,7 @@ type accident struct {
 	*testing.T
 	s, twin *Set
 	l       *log
-	a, b    DatabaseID
+	a, b    model.DatabaseID
 	// old is a copy of the directory of a after its creation.
 	old string
 }
@@ -59,7 +60,7 @@ func newAccident(t *testing.T) *accident {
 	x := &accident{T: t, twin: openSet(t, Config{}), old: filepath.Join(t.TempDir(), "a")}
 	x.s, x.l = openSet(t, Config{}), newLog(t)
 	x.l.bootstrap(nil)
-	x.l.in(DefaultID, "create table t(v)")
+	x.l.in(model.DefaultID, "create table t(v)")
 	x.a, x.b = x.l.create("a"), x.l.create("b")
 	x.l.mustSet(x.s)
 	noError(t, os.CopyFS(x.old, os.DirFS(x.s.files().First(x.a).Dir)))
@@ -72,7 +73,7 @@ func newAccident(t *testing.T) *accident {
 
 // write applies entries for all databases, whose results depend on the time and the seed.
 func (x *accident) write() {
-	for _, id := range []DatabaseID{x.a, x.b, x.a, DefaultID, x.b} {
+	for _, id := range []model.DatabaseID{x.a, x.b, x.a, model.DefaultID, x.b} {
 		x.l.in(id, "insert into t values(random() || datetime())")
 	}
 	x.l.mustSet(x.s)
@@ -96,7 +97,7 @@ func (x *accident) wantOutage() {
 	e, err := x.s.Load(x.a)
 	noError(x, err)
 	_, err = e.Backup(x.Context(), func(BackupState) {})
-	if o, is := errors.AsType[*OutageError](err); !is || !Damaged(o.Cause) || fmt.Sprint(x.s.DamagedDatabases()) != "[{3 a 0}]" {
+	if o, is := errors.AsType[*OutageError](err); !is || !model.Damaged(o.Cause) || fmt.Sprint(x.s.DamagedDatabases()) != "[{3 a 0}]" {
 		x.Fatalf("a backup has the error %v, and %v are damaged", err, x.s.DamagedDatabases())
 	}
 	const all = "select * from t"
@@ -150,13 +151,13 @@ func TestOutage(t *testing.T) {
 			if _, known := x.s.DoubtAt(x.s.Applied() - 2); known {
 				t.Error("the node claims to have applied an entry that it has skipped")
 			}
-			if _, err := x.s.CopyOf(t.Context(), x.a); !Damaged(err) {
+			if _, err := x.s.CopyOf(t.Context(), x.a); !model.Damaged(err) {
 				t.Errorf("a copy for a peer: %v", err)
 			}
 			switch err := x.s.Repair(t.Context(), x.a, false); {
 			case name == "older":
 				noError(t, err)
-			case !Damaged(err):
+			case !model.Damaged(err):
 				t.Fatalf("the repair from the log: %v", err)
 			default:
 				x.wantOutage()
@@ -201,7 +202,7 @@ func TestDamagedPage(t *testing.T) {
 	x.start()
 	engineOf(t, x.s, x.a)
 	x.write()
-	if x.wantOutage(); !Damaged(x.s.Repair(t.Context(), x.a, true)) {
+	if x.wantOutage(); !model.Damaged(x.s.Repair(t.Context(), x.a, true)) {
 		t.Error("the log has repaired a page")
 	}
 	noError(t, errors.Join(overwrite(file, saved), x.s.Repair(t.Context(), x.a, true)))
@@ -215,13 +216,13 @@ func TestRepairNeedsItsPast(t *testing.T) {
 	x.damage("older")
 	x.wantOutage()
 	x.s.UseLog(keptLog{x.l, raft.Index(x.a) + 2})
-	if err := x.s.Repair(t.Context(), x.a, true); !Damaged(err) {
+	if err := x.s.Repair(t.Context(), x.a, true); !model.Damaged(err) {
 		t.Errorf("without the entries: %v", err)
 	}
 	x.s.UseLog(keptLog{x.l, 1})
-	x.l.changeSetting(SettingMaxDatabases, "9")
+	x.l.changeSetting(model.SettingMaxDatabases, "9")
 	x.write()
-	if err := x.s.Repair(t.Context(), x.a, true); !Damaged(err) || !strings.Contains(err.Error(), "has changed the settings") {
+	if err := x.s.Repair(t.Context(), x.a, true); !model.Damaged(err) || !strings.Contains(err.Error(), "has changed the settings") {
 		t.Errorf("after a change of the settings: %v", err)
 	}
 	x.receiveCopy()
@@ -302,7 +303,7 @@ func TestNamedFileAsDefault(t *testing.T) {
 	x := newAccident(t)
 	noError(t, overwrite(x.s.root.file(), x.s.files().First(x.b).File()))
 	x.start()
-	wantIs(t, x.s.Check(DefaultID), ErrQuarantined)
+	wantIs(t, x.s.Check(model.DefaultID), ErrQuarantined)
 	image := imageOf(t, x.twin)
 	noError(t, x.s.Restore(image.Meta(), image))
 	x.wantHealed()
@@ -319,7 +320,7 @@ func TestUnwritableFile(t *testing.T) {
 	noError(t, os.WriteFile(file, content, 0o600))
 	x.start()
 	x.write()
-	if err := x.s.Repair(t.Context(), x.a, true); x.s.Outage(x.a) == nil || err == nil || Damaged(err) {
+	if err := x.s.Repair(t.Context(), x.a, true); x.s.Outage(x.a) == nil || err == nil || model.Damaged(err) {
 		t.Fatalf("the outage is %v, and the repair returns %v", x.s.Outage(x.a), err)
 	}
 	x.receiveCopy()

@@ -8,14 +8,15 @@ import (
 
 	"github.com/rsqld/rsqld/db/dump"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/restorefile"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // Tables with the names of all table-valued functions, and one with the most columns, disturb no work of the engine.
 func TestSchemaLeavesOwnSQL(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
-	l.budget = UnlimitedBudget()
+	l, e := openAt(t, model.NewestVersion)
+	l.budget = model.UnlimitedBudget()
 	schema := []string{"create table json_each(a)", "create table wide(c unique"}
 	for i := range 1999 {
 		schema[1] += fmt.Sprint(", c", i)
@@ -38,7 +39,7 @@ func TestSchemaLeavesOwnSQL(t *testing.T) {
 		t.Errorf("the verification is %+v, and the damage %v", v, e.Damage())
 	}
 	b, conn := backupOf(t, e)
-	if _, err := PrepareRestore(t.Context(), b.Path(), filepath.Join(t.TempDir(), "prepared")); err != nil {
+	if _, err := restorefile.PrepareRestore(t.Context(), b.Path(), filepath.Join(t.TempDir(), "prepared")); err != nil {
 		t.Error(err)
 	}
 	var script strings.Builder

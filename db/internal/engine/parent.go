@@ -28,7 +28,7 @@ func (e *Engine) nodeAge(clock int64) int64 {
 // inherit adds to the state of a file of the database what the file does not store.
 func (e *Engine) inherit(s *system.State) {
 	from := s
-	if e.id != DefaultID {
+	if e.id != model.DefaultID {
 		from = e.set.root.State()
 	}
 	s.Inherit(from, e.id)
@@ -37,7 +37,7 @@ func (e *Engine) inherit(s *system.State) {
 // markUsed records a use of the engine, before which it may open connections. The caller may hold no lock but the
 // writer's.
 func (e *Engine) markUsed() {
-	if e.id != DefaultID {
+	if e.id != model.DefaultID {
 		e.set.open.markUsed(e)
 	}
 }
@@ -45,11 +45,11 @@ func (e *Engine) markUsed() {
 // contain begins an outage if an error shows that the file of a named database is damaged or may not be written, and
 // then returns the outage. Without ConfirmErrors, so does a doubt. It returns other errors unchanged.
 func (e *Engine) contain(err error) error {
-	isUnusable := Damaged(err) || model.SQLiteCode(err) == sqlite.CodeReadOnly
+	isUnusable := model.Damaged(err) || model.SQLiteCode(err) == sqlite.CodeReadOnly
 	if _, inDoubt := errors.AsType[*DoubtError](err); inDoubt {
 		isUnusable = !e.config.ConfirmErrors
 	}
-	if e.id == DefaultID || !isUnusable {
+	if e.id == model.DefaultID || !isUnusable {
 		return err
 	}
 	return e.set.beginOutage(e.id, err)

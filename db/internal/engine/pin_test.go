@@ -7,11 +7,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/read"
 )
 
-func pin(t *testing.T, e *Engine) *Pin {
+func pin(t *testing.T, e *Engine) *read.Pin {
 	t.Helper()
-	p, err := e.Pin(t.Context(), SessionValues{})
+	p, err := e.Pin(t.Context(), model.SessionValues{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +37,7 @@ func TestPin(t *testing.T) {
 			t.Fatalf("it sees %s at %d: %v", got.String(), done.Index, err)
 		}
 	}
-	if _, err := p.Query(t.Context(), "insert into t values(3)", nil, &rows{}); !errors.Is(err, ErrNotRead) {
+	if _, err := p.Query(t.Context(), "insert into t values(3)", nil, &rows{}); !errors.Is(err, model.ErrNotRead) {
 		t.Errorf("a write: %v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -52,7 +55,7 @@ func TestPin(t *testing.T) {
 	if err := errors.Join(p.Close(), p.Close()); err != nil {
 		t.Error(err)
 	}
-	if _, err := p.Query(t.Context(), "select 1", nil, &rows{}); !errors.Is(err, ErrTransactionOver) {
+	if _, err := p.Query(t.Context(), "select 1", nil, &rows{}); !errors.Is(err, model.ErrTransactionOver) {
 		t.Errorf("after its end: %v", err)
 	}
 	for range 3 { // the reader was released
@@ -69,12 +72,12 @@ func TestPinEnds(t *testing.T) {
 	for _, sql := range []string{"with recursive n(i) as (select 1 union all select i + 1 from n) select count(*) from n", ""} {
 		p := pin(t, e)
 		if sql != "" {
-			if _, err := p.Query(t.Context(), sql, nil, &rows{}); !errors.Is(err, ErrPinTimeout) {
+			if _, err := p.Query(t.Context(), sql, nil, &rows{}); !errors.Is(err, read.ErrPinTimeout) {
 				t.Errorf("it ended with %v", err)
 			}
 		}
 		next := pin(t, e) // waits for the only reader
-		if _, err := p.Query(t.Context(), "select 1", nil, &rows{}); !errors.Is(err, ErrPinTimeout) {
+		if _, err := p.Query(t.Context(), "select 1", nil, &rows{}); !errors.Is(err, read.ErrPinTimeout) {
 			t.Errorf("it ended with %v", err)
 		}
 		if err := errors.Join(p.Close(), next.Close()); err != nil {
@@ -91,7 +94,7 @@ func TestPinEndsWithEngine(t *testing.T) {
 	if err := e.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := p.Query(t.Context(), "select 1", nil, &rows{}); !errors.Is(err, ErrTransactionOver) {
+	if _, err := p.Query(t.Context(), "select 1", nil, &rows{}); !errors.Is(err, model.ErrTransactionOver) {
 		t.Errorf("after the engine's end: %v", err)
 	}
 	if err := p.Close(); err != nil {
@@ -115,7 +118,7 @@ func TestPinReadsSchema(t *testing.T) {
 		if err := pin(t, e).Close(); err != nil {
 			t.Error(err)
 		}
-		if _, err := e.Quick(SessionValues{}, "select 1", nil, &rows{}); err != nil {
+		if _, err := e.Quick(model.SessionValues{}, "select 1", nil, &rows{}); err != nil {
 			t.Error(err)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -68,10 +69,10 @@ func TestPolicyRefusals(t *testing.T) {
 	for _, test := range refused {
 		r := l.run(e, test.sql)
 		_, errClassify := e.Classify(t.Context(), test.sql)
-		_, errQuery := e.Query(t.Context(), SessionValues{}, test.sql, nil, new(rows))
+		_, errQuery := e.Query(t.Context(), model.SessionValues{}, test.sql, nil, new(rows))
 		for way, err := range map[string]error{"apply": r.Err, "classify": errClassify, "query": errQuery} {
-			var policy *PolicyError
-			if way == "query" && errors.Is(err, ErrNotRead) {
+			var policy *model.PolicyError
+			if way == "query" && errors.Is(err, model.ErrNotRead) {
 				continue // refused all the same
 			}
 			if !errors.As(err, &policy) {

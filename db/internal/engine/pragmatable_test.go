@@ -31,7 +31,7 @@ func firstColumn(conn *sqlite.Conn, sql string) (string, error) {
 // The table of a PRAGMA has its rows, and has some if it has in plain SQLite.
 func TestPragmaTables(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	plain, x := openMemory(t), l.begin(e)
 	defer x.Kill(errors.New("the test has ended"))
 	for name := range strings.FieldsSeq(rowsOf(t, e, "pragma pragma_list")) {
@@ -70,7 +70,7 @@ func TestStatementsWithoutEffect(t *testing.T) {
 			"create trigger temp.r" + body, `create trigger if not exists "TEMP".r` + body,
 			"pragma temp.user_version=1", "pragma TEMP.application_id=1",
 		} {
-			if _, refused := errors.AsType[*PolicyError](l.run(e, sql).Err); refused != noticed {
+			if _, refused := errors.AsType[*model.PolicyError](l.run(e, sql).Err); refused != noticed {
 				t.Errorf("version %d: %s: refused is %t", version, sql, refused)
 			}
 		}

@@ -12,6 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/read"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -36,7 +38,7 @@ func TestQueryCancel(t *testing.T) {
 		finished := make(chan error, 1)
 		go func() {
 			s := &rows{onRow: func() error { begun.Do(func() { close(running) }); return nil }}
-			_, err := e.Query(ctx, SessionValues{}, sql, nil, s)
+			_, err := e.Query(ctx, model.SessionValues{}, sql, nil, s)
 			finished <- err
 		}()
 		<-running
@@ -69,7 +71,7 @@ func TestLateInterrupt(t *testing.T) {
 		}
 		return nil
 	}}
-	if _, err := e.Query(ctx, SessionValues{}, manyRows, nil, s); !errors.Is(err, context.Canceled) {
+	if _, err := e.Query(ctx, model.SessionValues{}, manyRows, nil, s); !errors.Is(err, context.Canceled) {
 		t.Errorf("the read that was cancelled: %v", err)
 	}
 	if got := rowsOf(t, e, "select 2"); got != "2" {
@@ -81,8 +83,8 @@ func TestLateInterrupt(t *testing.T) {
 func TestReaderTimeout(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Config{ReaderTimeout: time.Millisecond})
-	_, err := e.Query(t.Context(), SessionValues{}, endless+"count(*) from n", nil, new(rows))
-	if !errors.Is(err, ErrReaderTimeout) || !strings.Contains(err.Error(), "sql.reader_timeout") {
+	_, err := e.Query(t.Context(), model.SessionValues{}, endless+"count(*) from n", nil, new(rows))
+	if !errors.Is(err, model.ErrReaderTimeout) || !strings.Contains(err.Error(), "sql.reader_timeout") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -99,7 +101,7 @@ func TestSlowClientsDoNotStopOthers(t *testing.T) {
 		slow.Go(func() {
 			var once sync.Once
 			s := &rows{onRow: func() error { once.Do(inSink.Done); <-release; return nil }}
-			if _, err := e.Query(t.Context(), SessionValues{}, manyRows, nil, s); err != nil {
+			if _, err := e.Query(t.Context(), model.SessionValues{}, manyRows, nil, s); err != nil {
 				t.Error(err)
 			}
 		})
@@ -111,13 +113,13 @@ func TestSlowClientsDoNotStopOthers(t *testing.T) {
 	stuck := &rows{onRow: func() error {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		cancel(errors.New("gave up"))
-		_, err := e.Query(ctx, SessionValues{}, "select 3", nil, new(rows))
+		_, err := e.Query(ctx, model.SessionValues{}, "select 3", nil, new(rows))
 		if err == nil || !strings.Contains(err.Error(), "waiting for one of 6 readers (sql.max_readers): gave up") {
 			t.Errorf("with every reader in use: %v", err)
 		}
 		return nil
 	}}
-	if _, err := e.Query(t.Context(), SessionValues{}, manyRows, nil, stuck); err != nil {
+	if _, err := e.Query(t.Context(), model.SessionValues{}, manyRows, nil, stuck); err != nil {
 		t.Error(err)
 	}
 	close(release)
@@ -134,7 +136,7 @@ func TestShortReadHoldsNoReader(t *testing.T) {
 		}
 		return nil
 	}}
-	if _, err := e.Query(t.Context(), SessionValues{}, "select 1", nil, s); err != nil || len(s.rows) != 1 {
+	if _, err := e.Query(t.Context(), model.SessionValues{}, "select 1", nil, s); err != nil || len(s.rows) != 1 {
 		t.Errorf("%v, %v", s.rows, err)
 	}
 }
@@ -151,17 +153,17 @@ func TestQuick(t *testing.T) {
 			args = row(integer(2))
 		}
 		var want, got rows
-		if _, err := e.Query(t.Context(), SessionValues{}, sql, args, &want); err != nil {
+		if _, err := e.Query(t.Context(), model.SessionValues{}, sql, args, &want); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := e.Quick(SessionValues{}, sql, args, &got); err != nil || !reflect.DeepEqual(got, want) {
+		if _, err := e.Quick(model.SessionValues{}, sql, args, &got); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%q: %v, %v; Query says %v", sql, got, err, want)
 		}
 	}
 	refused := func(what, sql string, cause error) {
 		t.Helper()
 		var s rows
-		if _, err := e.Quick(SessionValues{}, sql, nil, &s); !errors.Is(err, cause) {
+		if _, err := e.Quick(model.SessionValues{}, sql, nil, &s); !errors.Is(err, cause) {
 			t.Errorf("%s: %v, want %v", what, err, cause)
 		}
 		if s.columns != nil || s.rows != nil {
@@ -172,27 +174,27 @@ func TestQuick(t *testing.T) {
 		}
 	}
 	for range 3 {
-		refused("a long read", counting(1000), ErrLingers)
-		refused("many rows", manyRows, ErrLingers)
-		refused("a write", "insert into t values(3)", ErrNotRead)
-		refused("two statements", "select 1; select 2", ErrSeveral)
+		refused("a long read", counting(1000), read.ErrLingers)
+		refused("many rows", manyRows, read.ErrLingers)
+		refused("a write", "insert into t values(3)", model.ErrNotRead)
+		refused("two statements", "select 1; select 2", model.ErrSeveral)
 	}
 	inUse := &rows{onRow: func() error {
-		if _, err := e.Quick(SessionValues{}, "select 1", nil, new(rows)); err != ErrLingers {
+		if _, err := e.Quick(model.SessionValues{}, "select 1", nil, new(rows)); err != read.ErrLingers {
 			t.Errorf("with every reader in use: %v", err)
 		}
 		return nil
 	}}
-	if _, err := e.Query(t.Context(), SessionValues{}, manyRows, nil, inUse); err != nil {
+	if _, err := e.Query(t.Context(), model.SessionValues{}, manyRows, nil, inUse); err != nil {
 		t.Error(err)
 	}
 	_, resume := e.Reads().BlockWithoutReads(true)
-	if _, err := e.Quick(SessionValues{}, "select 1", nil, new(rows)); err != ErrLingers {
+	if _, err := e.Quick(model.SessionValues{}, "select 1", nil, new(rows)); err != read.ErrLingers {
 		t.Errorf("while reads are held up: %v", err)
 	}
 	resume()
 	gone := errors.New("gone")
-	if _, err := e.Quick(SessionValues{}, "select 1", nil, &rows{onRow: func() error { return gone }}); err != gone {
+	if _, err := e.Quick(model.SessionValues{}, "select 1", nil, &rows{onRow: func() error { return gone }}); err != gone {
 		t.Errorf("the sink's error: %v", err)
 	}
 }
@@ -211,18 +213,18 @@ func TestQueryRefuses(t *testing.T) {
 	e := openEngine(t, Config{})
 	newLog(t).must(e, "create table t(a)")
 	for _, sql := range []string{"insert into t values(1)", "insert into t values(1) returning a", "drop table if exists absent", "pragma user_version=1"} {
-		if _, err := e.Query(t.Context(), SessionValues{}, sql, nil, new(rows)); !errors.Is(err, ErrNotRead) {
+		if _, err := e.Query(t.Context(), model.SessionValues{}, sql, nil, new(rows)); !errors.Is(err, model.ErrNotRead) {
 			t.Errorf("%q: %v", sql, err)
 		}
 	}
-	if _, err := e.Query(t.Context(), SessionValues{}, "select 1; select 2", nil, new(rows)); !errors.Is(err, ErrSeveral) {
+	if _, err := e.Query(t.Context(), model.SessionValues{}, "select 1; select 2", nil, new(rows)); !errors.Is(err, model.ErrSeveral) {
 		t.Errorf("two statements: %v", err)
 	}
-	if _, err := e.Query(t.Context(), SessionValues{}, "select ?", row(integer(1), integer(2)), new(rows)); !errors.As(err, new(*ArgumentError)) {
+	if _, err := e.Query(t.Context(), model.SessionValues{}, "select ?", row(integer(1), integer(2)), new(rows)); !errors.As(err, new(*model.ArgumentError)) {
 		t.Errorf("too many arguments: %v", err)
 	}
 	gone := errors.New("gone")
-	if _, err := e.Query(t.Context(), SessionValues{}, "select 1", nil, &rows{onRow: func() error { return gone }}); err != gone {
+	if _, err := e.Query(t.Context(), model.SessionValues{}, "select 1", nil, &rows{onRow: func() error { return gone }}); err != gone {
 		t.Errorf("the sink's error: %v", err)
 	}
 }
@@ -277,14 +279,14 @@ func TestCloseEndsReads(t *testing.T) {
 	finished, running := make(chan error, 1), make(chan struct{})
 	var once sync.Once
 	go func() {
-		_, err := e.Query(context.Background(), SessionValues{}, endless+"i from n", nil, &rows{onRow: func() error { once.Do(func() { close(running) }); return nil }})
+		_, err := e.Query(context.Background(), model.SessionValues{}, endless+"i from n", nil, &rows{onRow: func() error { once.Do(func() { close(running) }); return nil }})
 		finished <- err
 	}()
 	<-running
 	if err := e.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if err := <-finished; !errors.Is(err, ErrClosed) {
+	if err := <-finished; !errors.Is(err, model.ErrClosed) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -299,7 +301,7 @@ func TestLongReadsShareTheirTurns(t *testing.T) {
 	stopped := errors.New("stopped")
 	for range 2 * e.limits.Turns.Size() {
 		long.Go(func() {
-			if _, err := e.Query(ctx, SessionValues{}, endless+"count(*) from n", nil, new(rows)); !errors.Is(err, stopped) {
+			if _, err := e.Query(ctx, model.SessionValues{}, endless+"count(*) from n", nil, new(rows)); !errors.Is(err, stopped) {
 				t.Errorf("the long read: %v", err)
 			}
 		})
@@ -310,7 +312,7 @@ func TestLongReadsShareTheirTurns(t *testing.T) {
 	short, end := context.WithTimeout(t.Context(), 20*time.Second) // the bound of a test
 	defer end()
 	for range 3 {
-		if _, err := e.Query(short, SessionValues{}, "select 1", nil, new(rows)); err != nil {
+		if _, err := e.Query(short, model.SessionValues{}, "select 1", nil, new(rows)); err != nil {
 			t.Errorf("the short read: %v", err)
 		}
 	}
@@ -337,7 +339,7 @@ func testSlowClient(t *testing.T, sql string) {
 	go func() {
 		var once sync.Once
 		s := &rows{onRow: func() error { once.Do(func() { close(inSink) }); <-wait; return nil }}
-		_, err := e.Query(t.Context(), SessionValues{}, sql, nil, s)
+		_, err := e.Query(t.Context(), model.SessionValues{}, sql, nil, s)
 		finished <- err
 	}()
 	<-inSink
@@ -357,7 +359,7 @@ func testSlowClient(t *testing.T, sql string) {
 		t.Error("the read holds its snapshot after its time")
 	}
 	release()
-	if err := <-finished; !errors.Is(err, ErrReaderTimeout) {
+	if err := <-finished; !errors.Is(err, model.ErrReaderTimeout) {
 		t.Errorf("the read ends with %v", err)
 	}
 	if got := rowsOf(t, e, "select count(*) from t"); got != "3" {

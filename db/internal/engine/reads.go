@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/read"
 )
 
@@ -14,18 +15,18 @@ import (
 // cannot be prepared here ("no such table") may be valid on a node that has applied more entries.
 //
 // The class does not depend on whether a statement returns rows: INSERT … RETURNING is a write.
-func (e *Engine) Classify(ctx context.Context, text string) ([]Piece, error) {
-	var pieces []Piece
+func (e *Engine) Classify(ctx context.Context, text string) ([]model.Piece, error) {
+	var pieces []model.Piece
 	for {
 		piece, rest, err := e.Next(ctx, text)
 		if err != nil {
 			return pieces, err
 		}
-		if piece.Class == Write {
+		if piece.Class == model.Write {
 			piece.SQL = text
 		}
 		pieces = append(pieces, piece)
-		if piece.Class == Write || rest == "" {
+		if piece.Class == model.Write || rest == "" {
 			return pieces, nil
 		}
 		text = rest
@@ -34,20 +35,20 @@ func (e *Engine) Classify(ctx context.Context, text string) ([]Piece, error) {
 
 // Next returns the first statement of a text and the text after it, which is empty if it contains only comments and
 // semicolons. Errors are those of Classify, or the cause if ctx ends.
-func (e *Engine) Next(ctx context.Context, text string) (piece Piece, rest string, err error) {
+func (e *Engine) Next(ctx context.Context, text string) (piece model.Piece, rest string, err error) {
 	return e.reads.Next(ctx, text)
 }
 
 // NextNow is like Next, but returns ErrLingers instead of waiting for the compilation of other statements.
-func (e *Engine) NextNow(text string) (piece Piece, rest string, err error) {
+func (e *Engine) NextNow(text string) (piece model.Piece, rest string, err error) {
 	return e.reads.NextNow(text)
 }
 
 // Query executes a read statement of a session on a snapshot of the database and passes its rows to the sink. args is a
-// packed row with the values of its parameters, see [Arguments.Take]. If ctx ends or after [Engine.ReaderTimeout], the
+// packed row with the values of its parameters, see [model.Arguments.Take]. If ctx ends or after [Engine.ReaderTimeout], the
 // read ends with the cause. Its snapshot is then released, even if the sink still blocks. A statement that writes is
 // not executed and returns ErrNotRead.
-func (e *Engine) Query(ctx context.Context, v SessionValues, text string, args []byte, sink Sink) (QueryDone, error) {
+func (e *Engine) Query(ctx context.Context, v model.SessionValues, text string, args []byte, sink read.Sink) (read.QueryDone, error) {
 	return e.reads.Query(ctx, v, text, args, sink)
 }
 
@@ -55,13 +56,13 @@ func (e *Engine) Query(ctx context.Context, v SessionValues, text string, args [
 // would wait for a reader, takes more than 1,000 steps of SQLite's virtual machine, or returns more than
 // 32 KiB of rows. The caller then calls Query. After an error no rows were passed to the sink, unless the error
 // comes from the sink.
-func (e *Engine) Quick(v SessionValues, text string, args []byte, sink Sink) (QueryDone, error) {
+func (e *Engine) Quick(v model.SessionValues, text string, args []byte, sink read.Sink) (read.QueryDone, error) {
 	return e.reads.Quick(v, text, args, sink)
 }
 
 // Pin creates a snapshot of the database for a session. The caller must close it. It is released automatically after
 // Engine.ReaderTimeout. ctx limits only the wait for a reader.
-func (e *Engine) Pin(ctx context.Context, v SessionValues) (*Pin, error) {
+func (e *Engine) Pin(ctx context.Context, v model.SessionValues) (*read.Pin, error) {
 	return e.reads.Pin(ctx, v)
 }
 

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 )
 
@@ -20,7 +21,7 @@ func TestRecentResults(t *testing.T) {
 	type write struct {
 		seq    uint64
 		sql    string
-		result *Result
+		result *model.Result
 	}
 	const sessions = 2 * system.RecentEntries / 3
 	written := make([]write, sessions)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/memory"
 )
 
@@ -12,8 +13,8 @@ import (
 func useDatabases(t *testing.T, budget *memory.Budget, databases int, fill, query, want string) *Set {
 	s, l := openSet(t, Config{Memory: budget}), newLog(t)
 	l.bootstrap(nil)
-	var all []DatabaseID
-	read := func(id DatabaseID) {
+	var all []model.DatabaseID
+	read := func(id model.DatabaseID) {
 		e := engineOf(t, s, id)
 		_, _, err := e.Next(t.Context(), query)
 		noError(t, err)
@@ -24,7 +25,7 @@ func useDatabases(t *testing.T, budget *memory.Budget, databases int, fill, quer
 	for i := range databases {
 		id := l.create(fmt.Sprint("d", i))
 		c := scriptIn(id, fill)
-		c.Budget = UnlimitedBudget()
+		c.Budget = model.UnlimitedBudget()
 		l.command(c)
 		l.mustSet(s)
 		read(id)

@@ -85,7 +85,7 @@ func eventText(events [][]any) string {
 func TestChanges(t *testing.T) {
 	t.Parallel()
 	e, l := openEngine(t, Config{}), newLog(t)
-	l.bootstrap(map[string]string{SettingKeepChanges: "1h"})
+	l.bootstrap(map[string]string{model.SettingKeepChanges: "1h"})
 	l.must(e, `create table t(id integer primary key, a);
 		create table plain(a, rowid, g as (a + 1), s as (a + 2) stored);
 		create table w(b, a, v unique on conflict replace, g as (v || '!') stored, primary key(a, b)) without rowid;
@@ -137,7 +137,7 @@ func TestChanges(t *testing.T) {
 func TestChangesOfTransaction(t *testing.T) {
 	t.Parallel()
 	e, l := openEngine(t, Config{}), newLog(t)
-	l.bootstrap(map[string]string{SettingKeepChanges: "1h"})
+	l.bootstrap(map[string]string{model.SettingKeepChanges: "1h"})
 	l.must(e, "create table t(id integer primary key)")
 	from := l.next()
 	x := l.begin(e)
@@ -158,7 +158,7 @@ func TestChangesOfTransaction(t *testing.T) {
 func TestChangesOfSchema(t *testing.T) {
 	t.Parallel()
 	e, behind, l := openEngine(t, Config{}), openEngine(t, Config{}), newLog(t)
-	l.bootstrap(map[string]string{SettingKeepChanges: "1h"})
+	l.bootstrap(map[string]string{model.SettingKeepChanges: "1h"})
 	l.must(e, "create table t(a, b); insert into t values(1, 2)")
 	l.apply(behind)
 	columns := func(of *Engine, sql string) string {
@@ -257,7 +257,7 @@ func applyEvents(t testing.TB, conn *sqlite.Conn, events [][]any) {
 // and a copy to which they are applied has the same rows.
 func TestEqualChanges(t *testing.T) {
 	t.Parallel()
-	l := hostileLog(t, 400, map[string]string{SettingKeepChanges: "1h"})
+	l := hostileLog(t, 400, map[string]string{model.SettingKeepChanges: "1h"})
 	var first outcome
 	want := ""
 	for _, r := range replicas[:3] {
@@ -318,7 +318,7 @@ func TestChangesBeginEverywhere(t *testing.T) {
 	l.must(e, fill)
 	cheap := l.must(e, "delete from t").Steps
 	l.must(e, fill)
-	if r := l.configure(e, map[string]string{SettingKeepChanges: "1h"}); r.Err != nil {
+	if r := l.configure(e, map[string]string{model.SettingKeepChanges: "1h"}); r.Err != nil {
 		t.Fatal(r.Err)
 	}
 	restarted := openEngine(t, copyFiles(t, e))
@@ -340,7 +340,7 @@ func TestChangesBeginEverywhere(t *testing.T) {
 func TestChangesAfterReplacement(t *testing.T) {
 	t.Parallel()
 	e, behind, l := openEngine(t, Config{}), openEngine(t, Config{}), newLog(t)
-	l.bootstrap(map[string]string{SettingKeepChanges: "1h"})
+	l.bootstrap(map[string]string{model.SettingKeepChanges: "1h"})
 	l.must(e, "create table t(a)")
 	l.apply(behind)
 	l.must(e, "insert into t values(1)")

@@ -60,7 +60,7 @@ func TestChangesMakeCopy(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer plain.Close()
-			l.bootstrap(map[string]string{SettingKeepChanges: "1h"})
+			l.bootstrap(map[string]string{model.SettingKeepChanges: "1h"})
 			from, failures := l.next(), 0
 			l.must(e, `create table a(id integer primary key, v unique); create table b(k text primary key, v real not null) without rowid;
 				create table c(n integer) strict`)
@@ -73,7 +73,7 @@ func TestChangesMakeCopy(t *testing.T) {
 				from = l.next()
 				for _, sql := range []string{"SELECT * FROM a ORDER BY id", "SELECT * FROM b ORDER BY k", "SELECT rowid, * FROM c ORDER BY rowid"} {
 					var want packedRows
-					if _, err := e.Query(t.Context(), SessionValues{}, sql, nil, &want); err != nil {
+					if _, err := e.Query(t.Context(), model.SessionValues{}, sql, nil, &want); err != nil {
 						t.Fatal(err)
 					}
 					if got := plainRows(t, plain, sql); string(got) != string(want) {

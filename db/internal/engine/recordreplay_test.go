@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -23,11 +24,11 @@ func TestChangesOfOwnTables(t *testing.T) {
 	} {
 		for version, want := range map[uint32]bool{4: test.inVersion4, 5: false} {
 			e, l := openEngine(t, Config{}), newLog(t)
-			l.bootstrap(map[string]string{SettingKeepChanges: "1h"})
-			l.setExecution(Version{Number: 5, Library: sqlite.Newest})
-			l.setExecution(Version{Number: 4, Library: sqlite.Newest})
+			l.bootstrap(map[string]string{model.SettingKeepChanges: "1h"})
+			l.setExecution(model.Version{Number: 5, Library: sqlite.Newest})
+			l.setExecution(model.Version{Number: 4, Library: sqlite.Newest})
 			l.must(e, test.schema)
-			l.setExecution(Version{Number: version, Library: sqlite.Newest})
+			l.setExecution(model.Version{Number: version, Library: sqlite.Newest})
 			if got := eventText(recorded(t, e, l.must(e, test.sql).Index)); (got != "") != want {
 				t.Errorf("version %d: %s has the events %q", version, test.sql, got)
 			}
@@ -40,7 +41,7 @@ func TestChangesOfRenames(t *testing.T) {
 	t.Parallel()
 	for pragmas := range 4 {
 		e, l := openEngine(t, Config{}), newLog(t)
-		l.bootstrap(map[string]string{SettingKeepChanges: "1h"})
+		l.bootstrap(map[string]string{model.SettingKeepChanges: "1h"})
 		l.must(e, "create table p(a primary key, b); create table c(a references p); create view v as select a from p")
 		l.must(e, fmt.Sprintf("pragma foreign_keys=%d; pragma legacy_alter_table=%d", pragmas&1, pragmas>>1),
 			`alter table main."p" rename to old; create table p(a primary key); alter table old rename b to d`)

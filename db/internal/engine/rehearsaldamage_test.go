@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/rehearsal"
 )
 
@@ -25,7 +26,7 @@ func TestDamageInRehearsal(t *testing.T) {
 		noError(t, err)
 		r, err := e.Rehearsals().Start(c, rehearsal.Options{IsFollower: test.isFollower})
 		noError(t, err)
-		if err := r.Outcome().Err; !Damaged(err) || (e.Damage() != nil) != test.isDamage {
+		if err := r.Outcome().Err; !model.Damaged(err) || (e.Damage() != nil) != test.isDamage {
 			t.Errorf("%+v: the rehearsal ends with %v, and the damage is %v", test, err, e.Damage())
 		}
 	}

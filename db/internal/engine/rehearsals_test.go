@@ -13,6 +13,7 @@ import (
 	"github.com/rsqld/rsqld/db/changes"
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/rehearsal"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
@@ -122,7 +123,7 @@ const (
 
 // A rehearsal is invisible until its entry commits it. Its SQL has the time of the rehearsal, also in a replay.
 func TestRehearsalIsAdopted(t *testing.T) {
-	e, l := openWithTable(t, map[string]string{SettingKeepChanges: "1h"})
+	e, l := openWithTable(t, map[string]string{model.SettingKeepChanges: "1h"})
 	feed, now := feedOf(t, e), l.time/1e9
 	o := l.rehearse(e, "insert into t(n) values(unixepoch()), (random())").Outcome()
 	if got := rowsOf(t, e, "select count(*) from t"); !o.HasChanges || got != "2" || feedOf(t, e) != feed {
@@ -144,7 +145,7 @@ func TestRehearsalIsAdopted(t *testing.T) {
 func TestRehearsalIsDiscarded(t *testing.T) {
 	for name, disturb := range map[string]func(*Engine, *log){
 		"another entry": func(e *Engine, l *log) { l.must(e, "delete from t where id = 9") },
-		"a transaction": func(e *Engine, l *log) { l.begin(e).Kill(ErrAbandoned) },
+		"a transaction": func(e *Engine, l *log) { l.begin(e).Kill(model.ErrAbandoned) },
 		"a snapshot": func(e *Engine, l *log) {
 			ahead := openEngine(l.t, Config{})
 			l.must(ahead, "delete from t where id = 9")
@@ -181,7 +182,7 @@ func TestLongWriteAfterAnotherEntry(t *testing.T) {
 	if _, err := e.Rehearsals().Start(c, rehearsal.Options{}); !errors.Is(err, rehearsal.ErrOvertaken) {
 		t.Errorf("its rehearsal: %v", err)
 	}
-	if r := l.applyOne(e); !errors.Is(r.Err, ErrHeavy) {
+	if r := l.applyOne(e); !errors.Is(r.Err, model.ErrHeavy) {
 		t.Errorf("its entry: %v", r.Err)
 	}
 }
@@ -208,7 +209,7 @@ func TestLongWriteOutlastsSession(t *testing.T) {
 // The limits of work bind a long write only if they are set.
 func TestLimitsOfLongWrites(t *testing.T) {
 	const text = "insert into t(n) " + fromTen + "select i from c limit 2000"
-	for _, setting := range []string{SettingMaxRows, SettingMaxSteps} {
+	for _, setting := range []string{model.SettingMaxRows, model.SettingMaxSteps} {
 		e, l := openWithTable(t, map[string]string{setting: "1000"})
 		if o := l.rehearse(e, text).Outcome(); o.HasChanges || model.ExceededLimit(o.Result.Err) != setting {
 			t.Errorf("with %s: %+v", setting, o.Result)
@@ -221,7 +222,7 @@ func TestLimitsOfLongWrites(t *testing.T) {
 	if _, err := x.try(text); err != nil {
 		t.Errorf("a transaction: %v", err)
 	}
-	x.Kill(ErrAbandoned)
+	x.Kill(model.ErrAbandoned)
 	if o := l.rehearse(e, text).Outcome(); !o.HasChanges {
 		t.Errorf("with the defaults: %+v", o)
 	}
@@ -230,14 +231,14 @@ func TestLimitsOfLongWrites(t *testing.T) {
 // A runaway write fails at the resources of the node, and gives them back even while a read keeps SQLite's log.
 func TestResourcesOfRehearsals(t *testing.T) {
 	for text, want := range map[string]error{
-		endlessBlobs:                 ErrTrialSpace,
-		endlessBlobs + " order by 1": ErrTempSpace,
+		endlessBlobs:                 files.ErrTrialSpace,
+		endlessBlobs + " order by 1": files.ErrTempSpace,
 		"insert into t(n) select max(" + strings.Repeat("randomblob(2e7), ", 9) + "1)": memory.ErrExhausted,
 	} {
 		e, l := openEngine(t, Config{MaxTempBytes: 1 << 20, Memory: memory.New(96 << 20)}), newLog(t)
 		l.bootstrap(nil)
 		l.must(e, "create table t(n)")
-		pin, err := e.Pin(t.Context(), SessionValues{})
+		pin, err := e.Pin(t.Context(), model.SessionValues{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -257,9 +258,9 @@ func TestResourcesOfRehearsals(t *testing.T) {
 func TestRoomOfTransactions(t *testing.T) {
 	const large = endlessBlobs + " limit 200000"
 	for text, want := range map[string]error{
-		large:                                   ErrTrialSpace,
-		"insert into t values(randomblob(3e6))": ErrTrialSpace,
-		"insert into t " + fromTen + "select randomblob(3000) from (select i from c limit 200000) order by 1": ErrTempSpace,
+		large:                                   files.ErrTrialSpace,
+		"insert into t values(randomblob(3e6))": files.ErrTrialSpace,
+		"insert into t " + fromTen + "select randomblob(3000) from (select i from c limit 200000) order by 1": files.ErrTempSpace,
 	} {
 		e, l := openEngine(t, Config{MaxTempBytes: 1 << 20, KeptLogBytes: 1 << 20}), newLog(t)
 		l.bootstrap(nil)
@@ -290,7 +291,7 @@ func TestRehearsalsBesideRead(t *testing.T) {
 	e, l := openEngine(t, Config{Reserve: reserve}), newLog(t)
 	l.bootstrap(nil)
 	l.must(e, "create table t(n)")
-	pin, err := e.Pin(t.Context(), SessionValues{})
+	pin, err := e.Pin(t.Context(), model.SessionValues{})
 	noError(t, err)
 	defer pin.Close()
 	e.disk.FreeSpace = func(string) (int64, error) { return disk - e.Size(), nil }
@@ -311,7 +312,7 @@ func TestRehearsalsBesideRead(t *testing.T) {
 		}
 	}
 	r := l.rehearse(e, insert)
-	if <-r.Ended(); !errors.Is(r.Outcome().Err, ErrTrialSpace) {
+	if <-r.Ended(); !errors.Is(r.Outcome().Err, files.ErrTrialSpace) {
 		t.Errorf("the fourth row: %v", r.Outcome().Err)
 	}
 	l.withdraw()
@@ -323,7 +324,7 @@ func TestRehearsalsBesideRead(t *testing.T) {
 func TestLimitEndsEndlessWrite(t *testing.T) {
 	t.Parallel()
 	e, l := openEngine(t, Config{}), newLog(t)
-	l.bootstrap(map[string]string{SettingDatabaseBytes: "1048576"})
+	l.bootstrap(map[string]string{model.SettingDatabaseBytes: "1048576"})
 	l.must(e, "create table t(n)")
 	e.disk.FreeSpace = func(string) (int64, error) { return DefaultReserve + 64<<20 - e.Size(), nil }
 	tried, err := l.try(t.Context(), e, endlessBlobs)
@@ -332,7 +333,7 @@ func TestLimitEndsEndlessWrite(t *testing.T) {
 	r := l.rehearse(e, endlessBlobs)
 	<-r.Ended()
 	for _, err := range []error{tried.Result.Err, inTransaction, r.Outcome().Err} {
-		if limit, is := errors.AsType[*LimitError](err); !is || limit.Setting != SettingDatabaseBytes {
+		if limit, is := errors.AsType[*model.LimitError](err); !is || limit.Setting != model.SettingDatabaseBytes {
 			t.Errorf("got %v", err)
 		}
 	}
@@ -345,7 +346,7 @@ func TestHalt(t *testing.T) {
 		l.rehearseOn(e)
 		entry := l.statement(text)
 		e.set.Halt()
-		if results, err := e.set.Apply([]raft.Entry{entry}); len(results) > 0 || !errors.Is(err, ErrClosed) {
+		if results, err := e.set.Apply([]raft.Entry{entry}); len(results) > 0 || !errors.Is(err, model.ErrClosed) {
 			t.Errorf("%s: %v, %v", text, results, err)
 		}
 		closedFile(t, e)
@@ -388,7 +389,7 @@ func TestTempFilesOfReadInTransaction(t *testing.T) {
 	l.bootstrap(nil)
 	l.must(e, "create table t(n)")
 	_, err := l.begin(e).try(fromTen + "select count(distinct printf('%0400d', i)) from (select i from c limit 500000)")
-	if !errors.Is(err, ErrTempSpace) {
+	if !errors.Is(err, files.ErrTempSpace) {
 		t.Errorf("a read with 200 MB of temporary files ends with %v", err)
 	}
 	l.must(e, "insert into t values(1)")

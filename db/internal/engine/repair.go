@@ -41,7 +41,7 @@ type repair struct {
 // Repair ends the outage of a database if its file is intact, and the log has all entries that the file lacks. It opens
 // the file anew, which may have been replaced. isAlone reports whether this node is the only voter. If this node alone
 // cannot repair the database, Damaged is true for the error.
-func (s *Set) Repair(ctx context.Context, id DatabaseID, isAlone bool) error {
+func (s *Set) Repair(ctx context.Context, id model.DatabaseID, isAlone bool) error {
 	e, err := s.Load(id)
 	if err != nil || s.Outage(id) == nil {
 		return err
@@ -51,7 +51,7 @@ func (s *Set) Repair(ctx context.Context, id DatabaseID, isAlone bool) error {
 	if err == nil {
 		err = r.run(ctx, func() { s.outages.end(id) })
 	}
-	if _, inDoubt := errors.AsType[*DoubtError](err); err == nil || Damaged(err) && !inDoubt {
+	if _, inDoubt := errors.AsType[*DoubtError](err); err == nil || model.Damaged(err) && !inDoubt {
 		e.needsCopy.Store(err != nil)
 	}
 	return err
@@ -63,13 +63,13 @@ var errDefaultBehind = errors.New("the file of the database default lacks entrie
 // checkDefault quarantines the node unless the file of default is where the position has it.
 func (s *Set) checkDefault() {
 	file, g := s.root.State(), *s.root.generation.Load()
-	complete, why := s.checkPlace(DefaultID, g, file)
+	complete, why := s.checkPlace(model.DefaultID, g, file)
 	if at := file.Base.Applied.Index; why == nil && at < complete {
 		why = fmt.Errorf("%w: %s ends at entry %d instead of %d; a start of the node repairs it if its log has them",
 			errDefaultBehind, g.File(), at, complete)
 	}
 	if why != nil {
-		s.root.Quarantine(Chain{}, why)
+		s.root.Quarantine(model.Chain{}, why)
 	}
 }
 
@@ -108,7 +108,7 @@ func (r *repair) check() error {
 	s, e := r.set, r.engine
 	switch {
 	case e.closed.Load():
-		return ErrClosed
+		return model.ErrClosed
 	case s.applier.barriers != r.barriers, e != s.root && s.Outage(e.id) == nil:
 		return errRepairOvertaken
 	case e != s.root:
@@ -191,7 +191,7 @@ func (r *repair) step(entries []model.Entry) (rest []model.Entry, complete raft.
 			batch = batch[:len(batch)-1]
 		}
 		e.isRepairing.Store(true)
-		err = e.applyOwn(e.Applied(), batch, func(results []raft.Result, _ []Chain) {
+		err = e.applyOwn(e.Applied(), batch, func(results []raft.Result, _ []model.Chain) {
 			entries = entries[len(results):]
 		})
 		e.isRepairing.Store(false)
@@ -261,7 +261,7 @@ func (r *repair) survey(ctx context.Context) error {
 			switch {
 			case entry.ID.Index == end.Index && entry.ID != end:
 				return fmt.Errorf("the log has entry %v instead of %v", entry.ID, end)
-			case id != DefaultID && (entry.Resets(id) || hasOwn && entry.ChangesInheritedOf(id)):
+			case id != model.DefaultID && (entry.Resets(id) || hasOwn && entry.ChangesInheritedOf(id)):
 				return model.Damagef("entry %d has changed the settings or the database since the entries "+
 					"that the file lacks", entry.ID.Index)
 			}

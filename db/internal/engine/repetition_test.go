@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 )
 
@@ -40,7 +41,7 @@ func TestConflicts(t *testing.T) {
 			_, _ = x.try(c.first) // an error is a result too
 			l.must(e, c.other)
 			_, err := x.try("insert into t values(100, 100)")
-			if errors.Is(err, ErrConflict) != c.conflicts || !c.conflicts && err != nil || x.RolledBack() {
+			if errors.Is(err, txn.ErrConflict) != c.conflicts || !c.conflicts && err != nil || x.RolledBack() {
 				t.Fatalf("got %v, rolled back by a statement: %t", err, x.RolledBack())
 			}
 			if !c.conflicts {
@@ -70,13 +71,13 @@ func TestInterleavedInserts(t *testing.T) {
 // An upsert never updates the row that has taken its reserved id, even if the last rowid does not show that.
 func TestUpsertLosesItsID(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	l.must(e, "create table post(id integer primary key); create table note(id integer primary key, body)")
 	x := l.beginConcurrent(e)
 	x.must("insert into post default values")
 	x.must("insert into note(body) values('own') on conflict (id) do update set body = excluded.body")
 	l.must(e, "insert into note values(1, 'other')")
-	if _, err := x.Finish(t.Context()); !errors.Is(err, ErrConflict) {
+	if _, err := x.Finish(t.Context()); !errors.Is(err, txn.ErrConflict) {
 		t.Errorf("the commit returns %v", err)
 	}
 }
@@ -90,7 +91,7 @@ func TestAutoincrementUsesNoIDTwice(t *testing.T) {
 	a.must("insert into job(name) values('a')")
 	b.must("insert into job(name) values('b')")
 	l.must(e, "insert into job(name) values('plain'); delete from job")
-	if _, err := a.Finish(t.Context()); !errors.Is(err, ErrConflict) {
+	if _, err := a.Finish(t.Context()); !errors.Is(err, txn.ErrConflict) {
 		t.Errorf("the transaction whose id was taken ends with %v", err)
 	}
 	b.finish()
@@ -126,7 +127,7 @@ func TestLongTransactionKeepsLock(t *testing.T) {
 			}
 			x.must(c.statement, args...)
 		}
-		if _, err := e.Begin(SessionValues{}, x.stamp()); n != c.after || !errors.Is(err, ErrTransactionOpen) {
+		if _, err := e.Begin(model.SessionValues{}, x.stamp()); n != c.after || !errors.Is(err, txn.ErrTransactionOpen) {
 			t.Errorf("%s: it keeps the lock after %d statements, want %d; another transaction gets %v", c.statement, n, c.after, err)
 		}
 	}
@@ -136,14 +137,14 @@ func TestLongTransactionKeepsLock(t *testing.T) {
 // does not pass a deadline.
 func TestConcurrentTime(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	l.must(e, "create table auction as select unixepoch('subsec') + 5 as ends; create table event(name, at default (unixepoch('subsec')))")
 	note, bid := l.beginConcurrent(e), l.beginConcurrent(e)
 	note.must("insert into event(name) values('note')")
 	bid.must("insert into event(rowid, name) select 100, 'bid' from auction where unixepoch('subsec') < ends")
 	l.time += 10e9
 	l.must(e, "insert into event(rowid, name) values(50, 'closed')")
-	if _, err := bid.Finish(t.Context()); !errors.Is(err, ErrConflict) {
+	if _, err := bid.Finish(t.Context()); !errors.Is(err, txn.ErrConflict) {
 		t.Errorf("the commit of the late bid returns %v", err)
 	}
 	note.finish()
@@ -157,7 +158,7 @@ func TestConcurrentTime(t *testing.T) {
 func TestConcurrentTimeAfterNoChange(t *testing.T) {
 	t.Parallel()
 	const expired = "unixepoch('subsec') >= (select ends from auction)"
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	l.must(e, "create table auction(ends); insert into auction values(0); create table bid(price)")
 	for name, look := range map[string]func(){
 		"a write without rows": func() { l.must(e, "delete from bid where "+expired) },
@@ -172,7 +173,7 @@ func TestConcurrentTimeAfterNoChange(t *testing.T) {
 		bid.must("insert into bid select 20 where not " + expired)
 		l.time += 10e9
 		look()
-		if _, err := bid.Finish(t.Context()); !errors.Is(err, ErrConflict) {
+		if _, err := bid.Finish(t.Context()); !errors.Is(err, txn.ErrConflict) {
 			t.Errorf("after %s, the commit of the late bid returns %v", name, err)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -110,7 +111,7 @@ func hostileLog(t testing.TB, count int, settings map[string]string) *log {
 			text, _, _ = strings.Cut(text, "%!(EXTRA")
 		}
 		if l.session = nil; random.IntN(3) == 0 {
-			l.session = &SessionValues{ForeignKeys: random.IntN(2) == 0}
+			l.session = &model.SessionValues{ForeignKeys: random.IntN(2) == 0}
 		}
 		switch random.IntN(20) {
 		case 0:

@@ -17,21 +17,21 @@ type reserving struct {
 	*interactive
 	ids txn.ReservedIDs
 	// owner stands for the open transaction, but does not keep the lock.
-	owner *Transaction
+	owner *txn.Transaction
 }
 
 func newReserving(t testing.TB, schema string) *reserving {
 	e, l := openEngine(t, Config{}), newLog(t)
 	l.bootstrap(nil)
 	l.apply(e)
-	x := &reserving{interactive: l.begin(e), owner: new(Transaction)}
+	x := &reserving{interactive: l.begin(e), owner: new(txn.Transaction)}
 	t.Cleanup(func() { x.Kill(context.Canceled) })
 	x.must(schema)
 	return x
 }
 
 // rewrite also proves that the call leaves no trace in the writer.
-func (x *reserving) rewrite(owner *Transaction, s *sqlpb.Statement) *sqlpb.Statement {
+func (x *reserving) rewrite(owner *txn.Transaction, s *sqlpb.Statement) *sqlpb.Statement {
 	x.t.Helper()
 	w := writerOf(x.engine)
 	stmt, _, err := w.Preparer.Prepare(s.Sql)
@@ -193,8 +193,8 @@ func TestReservedIDsAreThoseOfSQLite(t *testing.T) {
 func TestReservedIDsAreDistinct(t *testing.T) {
 	t.Parallel()
 	x := newReserving(t, "create table t(id integer primary key); create table u(id integer primary key); insert into t values(7)")
-	a, b, c := new(Transaction), new(Transaction), new(Transaction)
-	expect := func(owner *Transaction, text string, ids ...argument) {
+	a, b, c := new(txn.Transaction), new(txn.Transaction), new(txn.Transaction)
+	expect := func(owner *txn.Transaction, text string, ids ...argument) {
 		t.Helper()
 		if got := x.rewrite(owner, withArguments(text)); string(got.GetArgs()) != string(row(ids...)) {
 			t.Fatalf("%s became %v, want the ids %v", text, got, ids)
@@ -211,7 +211,7 @@ func TestReservedIDsAreDistinct(t *testing.T) {
 	x.must("delete from t")
 	expect(a, "insert into t default values", integer(13))
 	expect(b, "insert into t default values", integer(22))
-	for _, owner := range []*Transaction{a, b, c} {
+	for _, owner := range []*txn.Transaction{a, b, c} {
 		x.ids.Release(owner)
 	}
 	expect(b, "insert into t default values", integer(1))
@@ -226,7 +226,7 @@ func BenchmarkReservedIDs(b *testing.B) {
 	}
 	defer w.Preparer.Done(stmt)
 	for range 64 {
-		x.rewrite(new(Transaction), s)
+		x.rewrite(new(txn.Transaction), s)
 	}
 	for b.Loop() {
 		if rewritten, err := x.ids.Rewrite(w, x.owner, stmt, s); rewritten == nil {
@@ -239,7 +239,7 @@ func BenchmarkReservedIDs(b *testing.B) {
 func TestReservedIDsNeedNoCalls(t *testing.T) {
 	t.Parallel()
 	x := newReserving(t, "create table t(id integer primary key, a)")
-	got := x.rewrite(new(Transaction), withArguments("insert into t values(NULL,1),(null,2)"))
+	got := x.rewrite(new(txn.Transaction), withArguments("insert into t values(NULL,1),(null,2)"))
 	if got.GetSql() != "insert into t values(?,1),(?,2)" {
 		t.Errorf("got %v", got)
 	}

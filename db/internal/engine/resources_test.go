@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -21,7 +24,7 @@ const (
 func withTable(t *testing.T, c Config) (*Engine, *log) {
 	t.Helper()
 	e, l := openEngine(t, c), newLog(t)
-	l.budget = UnlimitedBudget()
+	l.budget = model.UnlimitedBudget()
 	l.bootstrap(nil)
 	l.must(e, "create table t(a)")
 	return e, l
@@ -33,7 +36,7 @@ func TestMemoryOfReads(t *testing.T) {
 	t.Parallel()
 	e, l := withTable(t, Config{Memory: memory.New(memory.Least)})
 	for range 3 {
-		_, err := e.Query(t.Context(), SessionValues{}, needsMemory, nil, new(rows))
+		_, err := e.Query(t.Context(), model.SessionValues{}, needsMemory, nil, new(rows))
 		if !errors.Is(err, memory.ErrExhausted) || !strings.Contains(err.Error(), "--memory 96MiB") {
 			t.Errorf("got error %v, want that the memory is exhausted", err)
 		}
@@ -54,7 +57,7 @@ func TestResourcesOfTrials(t *testing.T) {
 	if _, err := l.try(t.Context(), e, "insert into t "+needsMemory); !errors.Is(err, memory.ErrExhausted) {
 		t.Errorf("got error %v, want that the memory is exhausted", err)
 	}
-	var limit *LimitError
+	var limit *model.LimitError
 	if _, err := l.try(t.Context(), e, "insert into t "+needsFiles); !errors.As(err, &limit) || limit.Setting != "--temp-max-bytes" {
 		t.Errorf("got error %v, want one that names --temp-max-bytes", err)
 	}
@@ -71,11 +74,11 @@ func TestMemoryOfTransactions(t *testing.T) {
 		sql  string
 		want error
 	}{{"insert into t " + needsMemory, memory.ErrExhausted}, {"insert into t values(1)", nil}} {
-		tx, err := e.Begin(SessionValues{}, StepOptions{})
+		tx, err := e.Begin(model.SessionValues{}, txn.StepOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, _, err := tx.Run(t.Context(), StepOptions{}, test.sql, new(Arguments)); !errors.Is(err, test.want) {
+		if _, _, err := tx.Run(t.Context(), txn.StepOptions{}, test.sql, new(model.Arguments)); !errors.Is(err, test.want) {
 			t.Errorf("%.40s: got error %v, want %v", test.sql, err, test.want)
 		}
 		tx.Kill(errors.New("the test has ended"))
@@ -88,10 +91,10 @@ func TestTemporaryFilesOfReads(t *testing.T) {
 	t.Parallel()
 	e, l := withTable(t, Config{Memory: memory.New(memory.Least), MaxTempBytes: 10 << 20})
 	query := func() error {
-		_, err := e.Query(t.Context(), SessionValues{}, needsFiles, nil, new(rows))
+		_, err := e.Query(t.Context(), model.SessionValues{}, needsFiles, nil, new(rows))
 		return err
 	}
-	var limit *LimitError
+	var limit *model.LimitError
 	if err := query(); !errors.As(err, &limit) || limit.Setting != "--temp-max-bytes" {
 		t.Errorf("got error %v, want one that names --temp-max-bytes", err)
 	}
@@ -100,7 +103,7 @@ func TestTemporaryFilesOfReads(t *testing.T) {
 		t.Errorf("within the limit: %v", err)
 	}
 	e.disk.FreeSpace = func(string) (int64, error) { return DefaultReserve, nil }
-	if err := query(); !errors.Is(err, ErrTempSpace) {
+	if err := query(); !errors.Is(err, files.ErrTempSpace) {
 		t.Errorf("on a disk that is nearly full: got error %v", err)
 	}
 	e.limits.Temp = share.New(share.TemporarySpace, 1)
@@ -122,7 +125,7 @@ func TestReadPanics(t *testing.T) {
 						t.Error("the panic of the sink was not passed on")
 					}
 				}()
-				_, err := e.Query(context.Background(), SessionValues{}, sql, nil, &rows{onRow: func() error { panic("a test") }})
+				_, err := e.Query(context.Background(), model.SessionValues{}, sql, nil, &rows{onRow: func() error { panic("a test") }})
 				t.Errorf("the read ends with %v", err)
 			}()
 		}
@@ -151,7 +154,7 @@ func TestApplyPanics(t *testing.T) {
 	entry := l.script("insert into t values(zeroblob(20000000))")
 	for range 2 {
 		results, err := e.set.Apply(l.entries[entry.ID.Index-1:])
-		if panicked := (*PanicError)(nil); !errors.As(err, &panicked) || panicked.Entry != entry.ID || len(results) != 0 {
+		if panicked := (*model.PanicError)(nil); !errors.As(err, &panicked) || panicked.Entry != entry.ID || len(results) != 0 {
 			t.Errorf("%d results, error %v, want one that names entry %v", len(results), err, entry.ID)
 		}
 		f.armed = false
@@ -164,7 +167,7 @@ func TestTransactionPanics(t *testing.T) {
 	f := new(failing)
 	e := openEngine(t, Config{Fault: f.fault, Memory: memory.New(memory.Least)})
 	l := newLog(t)
-	l.budget = UnlimitedBudget()
+	l.budget = model.UnlimitedBudget()
 	l.bootstrap(nil)
 	l.must(e, "create table t(a)")
 	x := l.begin(e)
@@ -175,11 +178,11 @@ func TestTransactionPanics(t *testing.T) {
 				t.Error("the statement does not panic")
 			}
 		}()
-		_, _, _ = x.Run(t.Context(), x.stamp(), "insert into t values(zeroblob(20000000))", new(Arguments))
+		_, _, _ = x.Run(t.Context(), x.stamp(), "insert into t values(zeroblob(20000000))", new(model.Arguments))
 	}()
 	f.armed = false
 	<-x.Done()
-	if err := x.Err(); !errors.Is(err, ErrTransactionOver) {
+	if err := x.Err(); !errors.Is(err, model.ErrTransactionOver) {
 		t.Errorf("the transaction is not over: %v", err)
 	}
 	l.must(e, "insert into t values(1)")

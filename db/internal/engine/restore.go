@@ -8,6 +8,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/restorefile"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/raft/wal"
@@ -20,11 +21,11 @@ import (
 // apply the entry again to the same bytes after a crash.
 
 // restore applies a Restore of a complete upload. The entry is always the only one of its batch.
-func (e *Engine) restore(h *txn.Hold, entry model.Entry) (*Result, error) {
+func (e *Engine) restore(h *txn.Hold, entry model.Entry) (*model.Result, error) {
 	s := e.State()
 	// This removes the change that a failed attempt may have recorded for the entry.
 	e.changes.Publish(uint64(s.Base.Applied.Index), s.Limits.KeepChanges)
-	next, r := e.generation.Load().Upload(), &Result{Index: entry.ID.Index}
+	next, r := e.generation.Load().Upload(), &model.Result{Index: entry.ID.Index}
 	w, err := e.succeed(h, next, entry, r)
 	if err != nil {
 		return nil, fmt.Errorf("applying the restore of entry %v: %w", entry.ID, err)
@@ -35,8 +36,8 @@ func (e *Engine) restore(h *txn.Hold, entry model.Entry) (*Result, error) {
 	if err := w.Finish(); err != nil {
 		e.log.Warn("the write-ahead log of SQLite will not be removed when the database is closed", "err", err)
 	}
-	name := DefaultDatabase
-	if e.id != DefaultID {
+	name := model.DefaultDatabase
+	if e.id != model.DefaultID {
 		name = e.set.root.State().Databases().ByID[e.id].Name
 	}
 	e.log.Info("the database was restored",
@@ -45,7 +46,7 @@ func (e *Engine) restore(h *txn.Hold, entry model.Entry) (*Result, error) {
 }
 
 // succeed makes an uploaded file the current generation on disk, and returns its writer.
-func (e *Engine) succeed(h *txn.Hold, g files.Generation, entry model.Entry, r *Result) (*writer.Writer, error) {
+func (e *Engine) succeed(h *txn.Hold, g files.Generation, entry model.Entry, r *model.Result) (*writer.Writer, error) {
 	if err := g.BeginLog(); err != nil {
 		return nil, model.OfEnvironment(err)
 	}
@@ -75,7 +76,7 @@ func (e *Engine) succeed(h *txn.Hold, g files.Generation, entry model.Entry, r *
 // CheckUpload returns an error if an uploaded file is damaged, if replicas cannot restore it, or if they could diverge
 // after restoring it. The caller must prevent that the file is restored or dropped meanwhile. Errors that are caused by
 // the file wrap ErrNotRestorable.
-func (e *Engine) CheckUpload(ctx context.Context, u Upload) error {
+func (e *Engine) CheckUpload(ctx context.Context, u system.Upload) error {
 	next := e.generation.Load().Upload()
 	path := next.File()
 	sum, size, err := files.HashFile(path)
@@ -83,7 +84,7 @@ func (e *Engine) CheckUpload(ctx context.Context, u Upload) error {
 		return err
 	}
 	if sum != u.SHA256 || size != u.Size {
-		return fmt.Errorf("%w: it was damaged during the upload", ErrNotRestorable)
+		return fmt.Errorf("%w: it was damaged during the upload", model.ErrNotRestorable)
 	}
 	return restorefile.CheckRestorable(ctx, path, next.Version)
 }
@@ -93,7 +94,7 @@ func (e *Engine) RoomForUpload(size int64) error { return e.disk.CheckRoom("file
 
 // removeDropped removes the file of an upload that the last batch dropped. It syncs the batch first, because entries
 // that are applied again after a power failure may need the file.
-func (e *Engine) removeDropped(w *writer.Writer, before Upload) error {
+func (e *Engine) removeDropped(w *writer.Writer, before system.Upload) error {
 	if before.First == 0 || e.Upload().First != 0 {
 		return nil
 	}

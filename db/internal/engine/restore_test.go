@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/durable"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/restorefile"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -55,7 +56,7 @@ const foreignWant = "-39.0e+999,5'five',900X'00FF'|auto77|33hello world|41.0|kNU
 // prepare returns the content of the file that PrepareRestore creates.
 func prepare(t testing.TB, source string) []byte {
 	t.Helper()
-	r, err := PrepareRestore(t.Context(), source, filepath.Join(t.TempDir(), "prepared"))
+	r, err := restorefile.PrepareRestore(t.Context(), source, filepath.Join(t.TempDir(), "prepared"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,7 +124,7 @@ func TestRestore(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			e := openEngine(t, Config{})
 			l := newLog(t)
-			l.bootstrap(map[string]string{SettingMaxRows: "12345"})
+			l.bootstrap(map[string]string{model.SettingMaxRows: "12345"})
 			l.must(e, "create table gone(a); insert into gone values(1)")
 			session := sessionID(l.passed.Age, 1)
 			l.numbered(session, 1, "insert into gone values(2)")
@@ -140,7 +141,7 @@ func TestRestore(t *testing.T) {
 				if got := rowsOf(t, again, "select count(*) from sqlite_schema where name = 'gone' union all select user_version from pragma_user_version"); got != "0 7" {
 					t.Errorf("the old table and the user version: %s", got)
 				}
-				if got := fmt.Sprint(again.Members()); got != members || again.Settings()[SettingMaxRows] != "12345" || again.Cluster() != e.Cluster() || len(again.Authorities()) != 1 {
+				if got := fmt.Sprint(again.Members()); got != members || again.Settings()[model.SettingMaxRows] != "12345" || again.Cluster() != e.Cluster() || len(again.Authorities()) != 1 {
 					t.Errorf("members %s, settings %v, authorities %v", got, again.Settings(), again.Authorities())
 				}
 			}
@@ -210,7 +211,7 @@ func TestNotRestorable(t *testing.T) {
 			t.Fatal(err)
 		}
 		target := filepath.Join(t.TempDir(), "target")
-		if _, err := PrepareRestore(t.Context(), path, target); !errors.Is(err, ErrNotRestorable) || !strings.Contains(err.Error(), want) {
+		if _, err := restorefile.PrepareRestore(t.Context(), path, target); !errors.Is(err, model.ErrNotRestorable) || !strings.Contains(err.Error(), want) {
 			t.Errorf("want %s, got %v", want, err)
 		}
 		if after, err := os.ReadFile(path); err != nil || string(after) != string(before) {
@@ -250,7 +251,7 @@ const oddWrites = `insert into named(a) values(5); insert into last default valu
 func TestEqualOddRestore(t *testing.T) {
 	t.Parallel()
 	l := newLog(t)
-	l.bootstrap(map[string]string{SettingMaxValue: fmt.Sprint(model.LeastValue)})
+	l.bootstrap(map[string]string{model.SettingMaxValue: fmt.Sprint(model.LeastValue)})
 	l.restore(prepare(t, foreign(t, nil, oddRows...)))
 	for range 2 {
 		for _, sql := range strings.Split(oddWrites, ";") {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/restorefile"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
@@ -15,11 +16,11 @@ import (
 // prepared one that was modified.
 func TestCheckRestorable(t *testing.T) {
 	t.Parallel()
-	r, err := PrepareRestore(t.Context(), foreign(t, []sqlite.Pragma{{Name: "page_size", Value: "1024"}}, foreignRows...), filepath.Join(t.TempDir(), "prepared"))
+	r, err := restorefile.PrepareRestore(t.Context(), foreign(t, []sqlite.Pragma{{Name: "page_size", Value: "1024"}}, foreignRows...), filepath.Join(t.TempDir(), "prepared"))
 	if err != nil || r.Tables < 4 {
 		t.Fatal(r, err)
 	}
-	if err := restorefile.CheckRestorable(t.Context(), r.Path, Newest()); err != nil {
+	if err := restorefile.CheckRestorable(t.Context(), r.Path, model.Newest()); err != nil {
 		t.Error(err)
 	}
 	ours := []sqlite.Pragma{{Name: "page_size", Value: "4096"}, {Name: "auto_vacuum", Value: "2"}}
@@ -44,8 +45,8 @@ func TestCheckRestorable(t *testing.T) {
 		"it begins with \"\"": empty,
 		"malformed":           broken,
 	} {
-		err := restorefile.CheckRestorable(t.Context(), path, Newest())
-		if !errors.Is(err, ErrNotRestorable) || !strings.Contains(err.Error(), want) {
+		err := restorefile.CheckRestorable(t.Context(), path, model.Newest())
+		if !errors.Is(err, model.ErrNotRestorable) || !strings.Contains(err.Error(), want) {
 			t.Errorf("want %q: %v", want, err)
 		}
 		if left, _ := filepath.Glob(path + "-*"); len(left) > 0 {

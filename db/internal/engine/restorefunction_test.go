@@ -5,6 +5,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/restorefile"
 )
 
 // A function of another program is reported with the indexes and tables that call it.
@@ -17,8 +20,8 @@ func TestRestoreUnknownFunction(t *testing.T) {
 		"create table t(a, b as (lower(a)) stored); create table fold(a)": `the table "t" calls it`,
 	} {
 		source := foreign(t, nil, schema, "insert into t values('x')", rename)
-		_, err := PrepareRestore(t.Context(), source, filepath.Join(t.TempDir(), "prepared"))
-		if !errors.Is(err, ErrNotRestorable) || !strings.Contains(err.Error(), want) ||
+		_, err := restorefile.PrepareRestore(t.Context(), source, filepath.Join(t.TempDir(), "prepared"))
+		if !errors.Is(err, model.ErrNotRestorable) || !strings.Contains(err.Error(), want) ||
 			strings.Count(err.Error(), "calls it") != 1 {
 			t.Errorf("%s: %v", schema, err)
 		}

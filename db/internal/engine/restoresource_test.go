@@ -15,11 +15,11 @@ import (
 )
 
 // restored returns an engine that has restored a file, and the warnings.
-func restored(t *testing.T, o RestoreOptions, path string) (*Engine, string) {
+func restored(t *testing.T, o restorefile.RestoreOptions, path string) (*Engine, string) {
 	t.Helper()
 	r, err := o.Prepare(t.Context(), path, filepath.Join(t.TempDir(), "prepared"))
 	if err == nil {
-		err = restorefile.CheckRestorable(t.Context(), r.Path, Newest())
+		err = restorefile.CheckRestorable(t.Context(), r.Path, model.Newest())
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -43,11 +43,11 @@ func TestRestoreUTF16(t *testing.T) {
 	t.Parallel()
 	for _, encoding := range []string{"'UTF-16le'", "'UTF-16be'"} {
 		options := []sqlite.Pragma{{Name: "encoding", Value: encoding}}
-		e, _ := restored(t, RestoreOptions{}, foreign(t, options, foreignRows...))
+		e, _ := restored(t, restorefile.RestoreOptions{}, foreign(t, options, foreignRows...))
 		if got := rowsOf(t, e, foreignContent); got != foreignWant {
 			t.Errorf("it holds\n%s\nwant\n%s", got, foreignWant)
 		}
-		e, warnings := restored(t, RestoreOptions{}, foreign(t, options, "pragma user_version=7",
+		e, warnings := restored(t, restorefile.RestoreOptions{}, foreign(t, options, "pragma user_version=7",
 			`create table "ü"(a unique); insert into "ü" values('東京😀')`,
 			"create virtual table bare using fts5(a, content=''); insert into bare(rowid, a) values(7, 'grün')",
 			"create virtual table terms using fts5vocab(bare, row)"))
@@ -72,7 +72,7 @@ func TestRestoreLink(t *testing.T) {
 	if err := errors.Join(conn.Exec("create table t(a); insert into t values(1); pragma wal_checkpoint; insert into t values(2)"), os.Symlink(path, link)); err != nil {
 		t.Fatal(err)
 	}
-	if e, _ := restored(t, RestoreOptions{}, link); rowsOf(t, e, "select a from t") != "1 2" {
+	if e, _ := restored(t, restorefile.RestoreOptions{}, link); rowsOf(t, e, "select a from t") != "1 2" {
 		t.Error(rowsOf(t, e, "select a from t"))
 	}
 }
@@ -80,7 +80,7 @@ func TestRestoreLink(t *testing.T) {
 // The warnings name exactly the objects with which statements fail.
 func TestRestoreWarnings(t *testing.T) {
 	t.Parallel()
-	_, warnings := restored(t, RestoreOptions{MaxValue: model.LeastValue}, foreign(t, nil,
+	_, warnings := restored(t, restorefile.RestoreOptions{MaxValue: model.LeastValue}, foreign(t, nil,
 		"create table bad_rows(a, b); insert into bad_rows values(zeroblob(1500000), zeroblob(1500000))",
 		"create table good(a, b as (a)); insert into good values(zeroblob(1000000)), (zeroblob(1000000)), (zeroblob(1000000))",
 		"create view bad_view as select name from pragma_table_info('good')", "create view good_view as select 'a' regexp 'b'",
@@ -114,13 +114,13 @@ func TestRestoreAdvice(t *testing.T) {
 			}
 		}
 		run(script)
-		_, err := PrepareRestore(t.Context(), path, path+".prepared")
-		if !errors.Is(err, ErrNotRestorable) || !strings.Contains(err.Error(), `table "docs"`) {
+		_, err := restorefile.PrepareRestore(t.Context(), path, path+".prepared")
+		if !errors.Is(err, model.ErrNotRestorable) || !strings.Contains(err.Error(), `table "docs"`) {
 			t.Fatalf("%s: %v", script, err)
 		}
 		_, statements, _ := strings.Cut(err.Error(), "\n")
 		run(statements)
-		if e, _ := restored(t, RestoreOptions{}, path); rowsOf(t, e, query) != "7" {
+		if e, _ := restored(t, restorefile.RestoreOptions{}, path); rowsOf(t, e, query) != "7" {
 			t.Errorf("%s: %s", statements, rowsOf(t, e, query))
 		}
 	}

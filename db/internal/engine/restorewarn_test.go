@@ -3,6 +3,8 @@ package engine
 import (
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/internal/engine/restorefile"
 )
 
 // A restore warns of the actions that change rows, and names the setting of the database and the key of the data source name.
@@ -12,7 +14,7 @@ func TestRestoreWarnsOfActions(t *testing.T) {
 		"on delete cascade": true, "on delete set null": true, "on delete set default": true, "on delete restrict": false, "": false,
 	} {
 		file := foreign(t, nil, "create table p(id primary key); create table c(p references p "+action+")")
-		_, warnings := restored(t, RestoreOptions{Database: "shop"}, file)
+		_, warnings := restored(t, restorefile.RestoreOptions{Database: "shop"}, file)
 		for _, part := range []string{"ON DELETE actions", "`rsqld set sql.foreign_keys.shop=off`", "foreign_keys=off to its data source name"} {
 			if strings.Contains(warnings, part) != warns {
 				t.Errorf("%q: the warnings are %q; want %q in them: %t", action, warnings, part, warns)
@@ -28,7 +30,7 @@ func TestRestoreWarnsOfBlobs(t *testing.T) {
 		"create table t(a, b); create index i on t(b) where A like 'z%'":   "CAST(column AS TEXT)",
 		"create table t(a blob, b text); create index i on t(b like 'a%')": "",
 	} {
-		_, got := restored(t, RestoreOptions{}, foreign(t, nil, schema+"; insert into t values (x'61', 'a')"))
+		_, got := restored(t, restorefile.RestoreOptions{}, foreign(t, nil, schema+"; insert into t values (x'61', 'a')"))
 		if !strings.Contains(got, want) || strings.Contains(got, "blobs") != (want != "") {
 			t.Errorf("%s: the warnings are %q, want %q", schema, got, want)
 		}

@@ -6,6 +6,7 @@ import (
 	"math"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/policy"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
@@ -29,7 +30,7 @@ func TestRowIDVeto(t *testing.T) {
 		{"insert into sqlite_sequence(rowid, name) values(9223372036854775000, 'x')", true},
 		{"update sqlite_sequence set rowid = 77; insert into next default values", false},
 	} {
-		var veto *VetoError
+		var veto *model.VetoError
 		if r := l.run(e, test.sql); errors.As(r.Err, &veto) != test.refused || r.Err != nil && !test.refused {
 			t.Errorf("%s: %v", test.sql, r.Err)
 		}

@@ -18,8 +18,8 @@ func openAt(t *testing.T, version uint32) (*log, *Engine) {
 	t.Helper()
 	l, e := newLog(t), openEngine(t, Config{})
 	l.bootstrap(nil)
-	for v := uint32(NewestVersion); v > version; v-- {
-		l.setExecution(Version{Number: v - 1, Library: sqlite.Newest})
+	for v := uint32(model.NewestVersion); v > version; v-- {
+		l.setExecution(model.Version{Number: v - 1, Library: sqlite.Newest})
 	}
 	if l.apply(e); e.Execution() != version {
 		t.Fatalf("the execution version is %d instead of %d", e.Execution(), version)
@@ -90,15 +90,15 @@ func TestFailedStatement(t *testing.T) {
 // A statement that exceeds the budget at its second row is executed once, with the larger budget.
 func TestHeavyAttemptLeavesNothing(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
-	l.budget = UnlimitedBudget()
+	l, e := openAt(t, model.NewestVersion)
+	l.budget = model.UnlimitedBudget()
 	l.must(e, "create table d(n, v); insert into d values (0, ''), (0, printf('%20000000s', ''))")
 	const update = "update d set n = n + 1, v = v || 'a' || 'b'"
 	l.budget = nil
-	if r := l.run(e, update); !errors.Is(r.Err, ErrHeavy) {
+	if r := l.run(e, update); !errors.Is(r.Err, model.ErrHeavy) {
 		t.Fatalf("the first attempt: %v", r.Err)
 	}
-	l.budget = UnlimitedBudget()
+	l.budget = model.UnlimitedBudget()
 	if l.must(e, update); rowsOf(t, e, "select n from d") != "1 1" {
 		t.Errorf("the counters are %s", rowsOf(t, e, "select n from d"))
 	}
@@ -128,17 +128,17 @@ func TestNoIncidentalRows(t *testing.T) {
 // A write returns all its rows or changes nothing. Only its repetition lacks rows.
 func TestWholeResults(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	l.command(&commandpb.Command{Body: &commandpb.Command_ChangeSettings{ChangeSettings: &commandpb.ChangeSettings{
-		Settings: map[string]string{SettingMaxResult: "2500000"}}}})
+		Settings: map[string]string{model.SettingMaxResult: "2500000"}}}})
 	l.must(e, "create table t(a); insert into t values (zeroblob(1000000)), (zeroblob(1000000)), (zeroblob(1000000))")
 	for _, sql := range []string{"delete from t returning a", "select a from t; delete from t", "delete from t where rowid = 1 returning a; select a from t"} {
-		limit, isLimit := errors.AsType[*LimitError](l.run(e, sql).Err)
-		if left := rowsOf(t, e, "select count(*) from t"); !isLimit || limit.Setting != SettingMaxResult || left != "3" {
+		limit, isLimit := errors.AsType[*model.LimitError](l.run(e, sql).Err)
+		if left := rowsOf(t, e, "select count(*) from t"); !isLimit || limit.Setting != model.SettingMaxResult || left != "3" {
 			t.Fatalf("%s: error %v, and %s rows remain", sql, limit, left)
 		}
 	}
-	var results []StatementResult
+	var results []model.StatementResult
 	for range 2 {
 		l.command(&commandpb.Command{Session: make([]byte, 16), Seq: 1, Digest: 1, Body: &commandpb.Command_Script{Script: &commandpb.Script{
 			Statements: []*sqlpb.Statement{{Sql: "delete from t where rowid < 3 returning a"}}}}})
@@ -152,11 +152,11 @@ func TestWholeResults(t *testing.T) {
 // A row that no frame can carry fails before the commit.
 func TestResultRowTooLarge(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
-	l.budget = UnlimitedBudget()
+	l, e := openAt(t, model.NewestVersion)
+	l.budget = model.UnlimitedBudget()
 	l.must(e, "create table t(a)")
-	r := l.run(e, fmt.Sprintf("insert into t values (1); select zeroblob(%d), zeroblob(%[1]d)", MaxRowBytes/2))
-	if limit, ok := errors.AsType[*LimitError](r.Err); !ok || limit.Limit != MaxRowBytes || rowsOf(t, e, "select a from t") != "" {
+	r := l.run(e, fmt.Sprintf("insert into t values (1); select zeroblob(%d), zeroblob(%[1]d)", model.MaxRowBytes/2))
+	if limit, ok := errors.AsType[*model.LimitError](r.Err); !ok || limit.Limit != model.MaxRowBytes || rowsOf(t, e, "select a from t") != "" {
 		t.Errorf("error %v, rows %q", r.Err, rowsOf(t, e, "select a from t"))
 	}
 }
@@ -164,7 +164,7 @@ func TestResultRowTooLarge(t *testing.T) {
 // PRAGMA legacy_alter_table lasts for the session of an entry, and for no other one.
 func TestLegacyAlterTable(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	l.must(e, "create table a(x); create table b(x); create view v as select * from a, b")
 	r := l.must(e, "pragma legacy_alter_table=on; create table other(x)")
 	if r.Session == nil || !r.Session.LegacyAlterTable {
@@ -188,14 +188,14 @@ func TestVersion2Refuses(t *testing.T) {
 			t.Errorf("%s: %v", name, r.Err)
 		}
 	}
-	if _, shown := e.Settings()[SettingMaxResult]; shown {
-		t.Errorf("the settings contain %s", SettingMaxResult)
+	if _, shown := e.Settings()[model.SettingMaxResult]; shown {
+		t.Errorf("the settings contain %s", model.SettingMaxResult)
 	}
 	for _, c := range []*commandpb.Command{
-		{SessionValues: SessionValues{LegacyAlterTable: true}.Message(), Body: &commandpb.Command_Script{Script: &commandpb.Script{
+		{SessionValues: model.SessionValues{LegacyAlterTable: true}.Message(), Body: &commandpb.Command_Script{Script: &commandpb.Script{
 			Statements: []*sqlpb.Statement{{Sql: "create table t(a)"}}}}},
-		{Body: &commandpb.Command_ChangeSettings{ChangeSettings: &commandpb.ChangeSettings{Settings: map[string]string{SettingMaxResult: "2000000"}}}},
-		{Body: &commandpb.Command_ChangeSettings{ChangeSettings: &commandpb.ChangeSettings{Settings: map[string]string{SettingLeaders: "n1"}}}},
+		{Body: &commandpb.Command_ChangeSettings{ChangeSettings: &commandpb.ChangeSettings{Settings: map[string]string{model.SettingMaxResult: "2000000"}}}},
+		{Body: &commandpb.Command_ChangeSettings{ChangeSettings: &commandpb.ChangeSettings{Settings: map[string]string{model.SettingLeaders: "n1"}}}},
 	} {
 		l.command(c)
 		for _, err := range []error{e.Admit(c), l.apply(e)[0].Err} {
@@ -214,11 +214,11 @@ func TestReturnNeedsDefaults(t *testing.T) {
 		setting, value string
 		back, want     uint32
 	}{
-		{SettingVerifyInterval, "1h", 3, 4}, {SettingVerifyInterval, "", 3, 3},
-		{SettingMaxResult, "2000000", 2, 3}, {SettingMaxResult, "", 2, 2},
+		{model.SettingVerifyInterval, "1h", 3, 4}, {model.SettingVerifyInterval, "", 3, 3},
+		{model.SettingMaxResult, "2000000", 2, 3}, {model.SettingMaxResult, "", 2, 2},
 	} {
 		l.changeSetting(step.setting, step.value)
-		l.setExecution(Version{Number: step.back, Library: sqlite.Newest})
+		l.setExecution(model.Version{Number: step.back, Library: sqlite.Newest})
 		if r := l.apply(e)[1]; e.Execution() != step.want || (r.Err != nil) != (step.want != step.back) {
 			t.Errorf("with %s=%s: version %d, error %v", step.setting, step.value, e.Execution(), r.Err)
 		}
@@ -228,20 +228,20 @@ func TestReturnNeedsDefaults(t *testing.T) {
 func TestVersions(t *testing.T) {
 	t.Parallel()
 	earlier := new(sqlite.Library)
-	builtin := []Version{
+	builtin := []model.Version{
 		{Number: 2, Library: sqlite.Newest}, {Number: 3, Library: sqlite.Newest}, {Number: 4, Library: sqlite.Newest},
-		{Number: 5, Library: sqlite.Newest}, Newest(),
+		{Number: 5, Library: sqlite.Newest}, model.Newest(),
 	}
-	released := append([]Version{{Number: 1, Library: earlier}}, builtin...)
-	for _, test := range []struct{ named, want []Version }{
+	released := append([]model.Version{{Number: 1, Library: earlier}}, builtin...)
+	for _, test := range []struct{ named, want []model.Version }{
 		{nil, builtin},
-		{[]Version{Newest()}, builtin},
-		{[]Version{{Number: 1, Library: earlier}, Newest()}, released},
-		{[]Version{{Number: NewestVersion - 1, Library: earlier}, Newest()}, released},
-		{[]Version{{Number: 2, Library: sqlite.Newest}}, []Version{{Number: 2, Library: sqlite.Newest}}},
-		{[]Version{{Number: 1, Library: earlier}}, []Version{{Number: 1, Library: earlier}}},
+		{[]model.Version{model.Newest()}, builtin},
+		{[]model.Version{{Number: 1, Library: earlier}, model.Newest()}, released},
+		{[]model.Version{{Number: model.NewestVersion - 1, Library: earlier}, model.Newest()}, released},
+		{[]model.Version{{Number: 2, Library: sqlite.Newest}}, []model.Version{{Number: 2, Library: sqlite.Newest}}},
+		{[]model.Version{{Number: 1, Library: earlier}}, []model.Version{{Number: 1, Library: earlier}}},
 	} {
-		if got := Versions(test.named); !slices.Equal(got, test.want) || !slices.Equal(Versions(got), got) {
+		if got := model.Versions(test.named); !slices.Equal(got, test.want) || !slices.Equal(model.Versions(got), got) {
 			t.Errorf("%v: got %v, want %v", test.named, got, test.want)
 		}
 	}
@@ -251,7 +251,7 @@ func TestVersions(t *testing.T) {
 func TestFeedHasKeptRows(t *testing.T) {
 	t.Parallel()
 	l, e := newLog(t), openEngine(t, Config{})
-	l.bootstrap(map[string]string{SettingKeepChanges: "1h"})
+	l.bootstrap(map[string]string{model.SettingKeepChanges: "1h"})
 	l.must(e, "create table kept(a integer) strict; create table undone(a unique)")
 	x := l.begin(e)
 	for _, sql := range []string{"insert into kept values (1), (2), ('x')", "insert into undone values (1), (2), (1)"} {

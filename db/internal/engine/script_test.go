@@ -3,6 +3,8 @@ package engine
 import (
 	"slices"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
 // Only OR FAIL and RAISE(FAIL) keep changes. SQLite counts the changes of triggers also if it undoes them.
@@ -32,7 +34,7 @@ func TestSavepoints(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
-	l.session = &SessionValues{ForeignKeys: true}
+	l.session = &model.SessionValues{ForeignKeys: true}
 	l.must(e, "create table p(id integer primary key); create table c(id integer primary key, p references p deferrable initially deferred)")
 	first := len(l.entries)
 	l.script("insert into p values(1)")

@@ -56,7 +56,7 @@ type search struct {
 	changing int
 	// sessions contains the open transaction of each session, or nil.
 	sessions [3]*interactive
-	results  []*Result
+	results  []*model.Result
 	// events is printed after a failure.
 	events []string
 }
@@ -71,7 +71,7 @@ func newSearch(t *testing.T, seed uint64) *search {
 	s.fresh = openEngine(t, Config{})
 	s.changing = []int{3, 6, 40}[s.IntN(3)]
 	s.texts = make([]string, 2+s.IntN(6))
-	s.log.bootstrap(map[string]string{SettingMaxSteps: "20000", SettingMaxRows: "200", SettingKeepChanges: s.pick("off", "1h")})
+	s.log.bootstrap(map[string]string{model.SettingMaxSteps: "20000", model.SettingMaxRows: "200", model.SettingKeepChanges: s.pick("off", "1h")})
 	return s
 }
 
@@ -219,7 +219,7 @@ func (s *search) write(text string) {
 	args := s.arguments(text)
 	if s.IntN(5) == 0 {
 		s.note("the next entry has no foreign keys")
-		s.log.session = new(SessionValues)
+		s.log.session = new(model.SessionValues)
 	}
 	s.note("entry %d: %s %v", s.log.next(), text, args)
 	script := &commandpb.Script{Reservations: s.leader.txns.Reservations()}
@@ -233,7 +233,7 @@ func (s *search) look(text string) {
 	args := s.arguments(text)
 	s.note("look: %s %v", text, args)
 	_, err := s.leader.Query(s.t.Context(), s.leader.NewSessionValues(), text, row(args...), new(rows))
-	if errors.Is(err, ErrNotRead) {
+	if errors.Is(err, model.ErrNotRead) {
 		c := &commandpb.Command{Time: s.log.time, Body: &commandpb.Command_Script{Script: new(commandpb.Script)}}
 		c.GetScript().Statements = append(c.GetScript().Statements, withArguments(text, args...))
 		_, err = s.leader.Try(s.t.Context(), c)
@@ -275,7 +275,7 @@ func (s *search) abandon(i int, x *interactive) {
 		defer cancel()
 		endless := "with recursive n(i) as (select 1 union all select i + 1 from n) " +
 			s.pick("select count(*) from n", "insert into t(a) select i from n where i < 3")
-		args := NewArguments(withArguments(endless))
+		args := model.NewArguments(withArguments(endless))
 		_, _, err := x.Run(ctx, x.stamp(), endless, &args)
 		s.note("%d: %s -- %v", i, endless, err)
 	}
@@ -287,7 +287,7 @@ func (s *search) applyOne() {
 	r := s.log.applyOne(s.leader)
 	s.results = append(s.results, r)
 	s.note("applied %d -- %v", r.Index, r.Err)
-	if s.expectRegular(r.Err); errors.Is(r.Err, ErrStepDiffers) {
+	if s.expectRegular(r.Err); errors.Is(r.Err, model.ErrStepDiffers) {
 		s.t.Errorf("entry %d differs from its transaction: %v", r.Index, r.Err)
 	}
 	abandon(s.fresh)
@@ -301,8 +301,8 @@ func (s *search) applyOne() {
 }
 
 // compare fails the test unless a replica has the result of the leader.
-func (s *search) compare(replica string, got, want *Result) {
-	describe := func(r *Result) string {
+func (s *search) compare(replica string, got, want *model.Result) {
+	describe := func(r *model.Result) string {
 		return fmt.Sprintf("%v, partial %t, %d steps, %+v, %+v", r.Err, r.Partial, r.Steps, r.Statements, r.Session)
 	}
 	if describe(got) != describe(want) {

@@ -3,12 +3,14 @@ package engine
 import (
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
 // The results follow https://sqlite.org/series.html, in reads and in writes through a view.
 func TestGenerateSeries(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	l.must(e, "create table t(n); insert into t values (1), (2); create table result(value)")
 	for from, want := range map[string]string{
 		"(1, 3)": "1,2,3", "(5, 20, 7)": "5,12,19", "(3, 1)": "none", "(5, 0, -2)": "5,3,1", "(1, 3, -1)": "none",

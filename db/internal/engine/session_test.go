@@ -43,14 +43,14 @@ func digestOf(texts ...string) uint64 {
 }
 
 // one applies the new entries and returns the last result.
-func (l *log) one(e *Engine) *Result {
+func (l *log) one(e *Engine) *model.Result {
 	l.t.Helper()
 	results := l.apply(e)
 	return results[len(results)-1]
 }
 
 // same checks that the result of a repeated write is that of the first execution.
-func same(t *testing.T, again, first *Result) {
+func same(t *testing.T, again, first *model.Result) {
 	t.Helper()
 	if !again.Repeated || again.Index != first.Index || again.Code != first.Code || again.Extended != first.Extended ||
 		again.Statement != first.Statement || again.SQL != first.SQL || len(again.Statements) != len(first.Statements) ||
@@ -133,7 +133,7 @@ func TestSessionOrder(t *testing.T) {
 	}
 	for _, seq := range []uint64{1, 6} {
 		l.numbered(session, seq, "insert into t values('again')")
-		if r := l.one(e); !errors.Is(r.Err, ErrSessionOrder) {
+		if r := l.one(e); !errors.Is(r.Err, system.ErrSessionOrder) {
 			t.Errorf("write %d after 7: %v", seq, r.Err)
 		}
 	}
@@ -142,7 +142,7 @@ func TestSessionOrder(t *testing.T) {
 		t.Errorf("write 7 once more: %+v", r)
 	}
 	l.numbered(session, 7, "insert into t values('another')")
-	if r := l.one(e); !errors.Is(r.Err, ErrNumberUsed) {
+	if r := l.one(e); !errors.Is(r.Err, system.ErrNumberUsed) {
 		t.Errorf("another request under number 7: %v", r.Err)
 	}
 	l.numbered(nil, 0, "insert into t values('unnumbered')")
@@ -162,7 +162,7 @@ func TestWritesOfOneRequest(t *testing.T) {
 	l.bootstrap(nil)
 	l.must(e, "create table t(a)")
 	session := sessionID(l.passed.Age, 1)
-	write := func(seq, digest uint64, part uint32) *Result {
+	write := func(seq, digest uint64, part uint32) *model.Result {
 		l.command(&commandpb.Command{Session: session, Seq: seq, Part: part, Digest: digest, Body: &commandpb.Command_Script{Script: &commandpb.Script{
 			Statements: []*sqlpb.Statement{{Sql: fmt.Sprintf("insert into t values('%d.%d')", seq, part)}}}}})
 		return l.one(e)
@@ -173,12 +173,12 @@ func TestWritesOfOneRequest(t *testing.T) {
 				t.Fatalf("part %d: %v", part, r.Err)
 			}
 		}
-		for part, want := range []error{ErrResultGone, ErrResultGone, nil} {
+		for part, want := range []error{system.ErrResultGone, system.ErrResultGone, nil} {
 			if r := write(1, 5, uint32(part)); !r.Repeated || !errors.Is(r.Err, want) {
 				t.Errorf("part %d once more: %+v", part, r)
 			}
 		}
-		if r := write(1, 6, 3); !errors.Is(r.Err, ErrNumberUsed) {
+		if r := write(1, 6, 3); !errors.Is(r.Err, system.ErrNumberUsed) {
 			t.Errorf("a part of another request: %v", r.Err)
 		}
 		if err := e.Close(); err != nil {
@@ -193,7 +193,7 @@ func TestWritesOfOneRequest(t *testing.T) {
 		seq, digest uint64
 		want        error
 		known       bool
-	}{{1, 5, ErrResultGone, true}, {1, 6, ErrNumberUsed, true}, {2, 5, nil, false}} {
+	}{{1, 5, system.ErrResultGone, true}, {1, 6, system.ErrNumberUsed, true}, {2, 5, nil, false}} {
 		r, err := e.Recall([16]byte(session), test.seq, test.digest)
 		if err != nil || (r != nil) != test.known || r != nil && !errors.Is(r.Err, test.want) {
 			t.Errorf("Recall(%d, %d) = %+v, %v", test.seq, test.digest, r, err)
@@ -209,7 +209,7 @@ func TestSessionsExpire(t *testing.T) {
 	l := newLog(t)
 	l.bootstrap(nil)
 	l.must(e, "create table t(a)")
-	l.grow(2 * SessionLifetime)
+	l.grow(2 * system.SessionLifetime)
 	chance := rand.New(rand.NewPCG(5, 6))
 	seconds := 0
 	for i := range 300 {
@@ -220,7 +220,7 @@ func TestSessionsExpire(t *testing.T) {
 			t.Fatal(r.Err)
 		}
 		// Repeat the write at ages near the limit.
-		age := time.Duration(chance.Int64N(int64(SessionLifetime * 3 / 2)))
+		age := time.Duration(chance.Int64N(int64(system.SessionLifetime * 3 / 2)))
 		l.grow(age)
 		for len(l.entries)%system.SweepInterval != system.SweepInterval-1 && i%100 == 99 { // the rows are deleted
 			l.script("select 1")
@@ -228,9 +228,9 @@ func TestSessionsExpire(t *testing.T) {
 		l.script("select 1")
 		l.numbered(session, 1, insert)
 		r := l.one(e)
-		if repeated := r.Err == nil && r.Repeated; !repeated && !errors.Is(r.Err, ErrSessionExpired) {
+		if repeated := r.Err == nil && r.Repeated; !repeated && !errors.Is(r.Err, system.ErrSessionExpired) {
 			t.Fatalf("after %v: %+v", age, r)
-		} else if !repeated && age < SessionLifetime-10*time.Second {
+		} else if !repeated && age < system.SessionLifetime-10*time.Second {
 			t.Errorf("after %v its result is gone", age)
 		} else if repeated {
 			// The row exists, so that the session is valid regardless of its age.
@@ -241,8 +241,8 @@ func TestSessionsExpire(t *testing.T) {
 			seconds++
 		}
 		// A session that is too old and never had a row.
-		l.numbered(sessionID(max(0, l.passed.Age-int64(SessionLifetime)-5e9), byte(i)), 1, "insert into t values('old')")
-		if r := l.one(e); !errors.Is(r.Err, ErrSessionExpired) {
+		l.numbered(sessionID(max(0, l.passed.Age-int64(system.SessionLifetime)-5e9), byte(i)), 1, "insert into t values('old')")
+		if r := l.one(e); !errors.Is(r.Err, system.ErrSessionExpired) {
 			t.Fatalf("a session of long ago: %v", r.Err)
 		}
 	}
@@ -253,7 +253,7 @@ func TestSessionsExpire(t *testing.T) {
 		t.Errorf("%d sessions are kept, %v", n, err)
 	}
 	l.numbered(sessionID(l.passed.Age+5e9, 1), 1, "insert into t values('ahead')")
-	if r := l.one(e); !errors.Is(r.Err, ErrSessionAhead) {
+	if r := l.one(e); !errors.Is(r.Err, system.ErrSessionAhead) {
 		t.Errorf("a session of the future: %v", r.Err)
 	}
 }
@@ -273,7 +273,7 @@ func TestHashedSession(t *testing.T) {
 			t.Fatalf("executed should be %t: %+v", executed, r)
 		}
 		if !executed {
-			l.grow(SessionLifetime + time.Minute)
+			l.grow(system.SessionLifetime + time.Minute)
 			for range system.SweepInterval {
 				l.script("select 1")
 			}

@@ -10,7 +10,9 @@ import (
 )
 
 // session returns the values of a session in a test.
-func session(foreignKeys bool) *SessionValues { return &SessionValues{ForeignKeys: foreignKeys} }
+func session(foreignKeys bool) *model.SessionValues {
+	return &model.SessionValues{ForeignKeys: foreignKeys}
+}
 
 // rebuilt makes a table anew as migration tools do, and makes rows that its loss by a cascade would take along.
 const (
@@ -30,7 +32,7 @@ func TestSessionOfEntry(t *testing.T) {
 		l.script(rebuilt + "; create table k(a unique on conflict rollback); insert into k values(1)")
 		want := []error{nil, nil}
 		for i := range 20 {
-			l.session = []*SessionValues{nil, session(false), session(true)}[i%3]
+			l.session = []*model.SessionValues{nil, session(false), session(true)}[i%3]
 			l.script("insert into c values(99)")
 			want = append(want, nil)
 			if i%3 != 1 {
@@ -51,8 +53,8 @@ func TestSessionOfEntry(t *testing.T) {
 				if expected, is := want[applied+i].(*sqlite.Error); is {
 					code = expected.Extended
 				}
-				if r.(*Result).Extended != code {
-					t.Errorf("batches of %d: entry %d came to %v, want the code %d", size, applied+i+1, r.(*Result).Err, code)
+				if r.(*model.Result).Extended != code {
+					t.Errorf("batches of %d: entry %d came to %v, want the code %d", size, applied+i+1, r.(*model.Result).Err, code)
 				}
 			}
 		}
@@ -71,16 +73,16 @@ func TestForeignKeysInScript(t *testing.T) {
 	id := sessionID(l.passed.Age, 1)
 	for i, test := range []struct {
 		sql   string
-		after *SessionValues
+		after *model.SessionValues
 		fails bool
 	}{
 		{"select 1", nil, false},
-		{"pragma foreign_keys=off; " + rebuild + "; pragma foreign_keys=on", &SessionValues{ForeignKeys: true,
+		{"pragma foreign_keys=off; " + rebuild + "; pragma foreign_keys=on", &model.SessionValues{ForeignKeys: true,
 			Counters: sqlite.Counters{LastInsertRowID: 1, Changes: 1, TotalChanges: 1},
 			Switches: sqlite.SuspendedKeys}, false},
-		{"pragma foreign_keys=off; insert into c values(99); select * from c", &SessionValues{
+		{"pragma foreign_keys=off; insert into c values(99); select * from c", &model.SessionValues{
 			Switches: sqlite.SuspendedKeys, Counters: sqlite.Counters{LastInsertRowID: 3, Changes: 1, TotalChanges: 1}}, false},
-		{"pragma foreign_keys=off; delete from p; insert into absent values(1)", &SessionValues{
+		{"pragma foreign_keys=off; delete from p; insert into absent values(1)", &model.SessionValues{
 			Switches: sqlite.SuspendedKeys, Counters: sqlite.Counters{Changes: 1, TotalChanges: 1}}, true},
 		{"insert into absent values(1); pragma foreign_keys=off", nil, true},
 	} {
@@ -205,7 +207,7 @@ func TestForeignKeysSpelling(t *testing.T) {
 				if refused != nil {
 					continue
 				}
-				if want := plain.ForeignKeys(); after.ForeignKeys != want || *pieces[0].ForeignKeys != want || pieces[0].Class != Read {
+				if want := plain.ForeignKeys(); after.ForeignKeys != want || *pieces[0].ForeignKeys != want || pieces[0].Class != model.Read {
 					t.Errorf("%q: SQLite has %t, an entry %t, Classify %t", sql, want, after.ForeignKeys, *pieces[0].ForeignKeys)
 				}
 			}

@@ -128,14 +128,14 @@ func (s *Set) usePosition(l *files.SetPosition) {
 	s.position, s.history, s.trail = l, model.ChainHistory{}, model.ChainTrail{}
 	s.mu.Unlock()
 	if l == nil {
-		s.outages.change(func(all map[DatabaseID]*OutageError) { clear(all) })
+		s.outages.change(func(all map[model.DatabaseID]*OutageError) { clear(all) })
 		s.catalog.Store(system.OnlyDefault)
 		s.published.Store(nil)
 		return
 	}
 	s.durable = l.Base
 	s.catalog.Store(s.root.State().Databases().Restrict(l.Chains))
-	s.outages.change(func(all map[DatabaseID]*OutageError) {
+	s.outages.change(func(all map[model.DatabaseID]*OutageError) {
 		clear(all)
 		for _, id := range l.IDs()[1:] {
 			g, err := s.files().Find(id)
@@ -143,7 +143,7 @@ func (s *Set) usePosition(l *files.SetPosition) {
 			switch {
 			case l.Doubtful[id] != 0:
 				all[id] = s.newOutage(id, errors.Join(awaitedEntry(l.Doubtful[id]), err))
-			case Damaged(err):
+			case model.Damaged(err):
 				all[id] = s.newOutage(id, err)
 			case l.Skipped[id] != 0:
 				all[id] = s.newOutage(id, model.Damagef("%s was damaged at entry %d", g.File(), l.Skipped[id]))
@@ -184,17 +184,17 @@ func (s *Set) Close() error {
 func (s *Set) Default() *Engine { return s.root }
 
 // Databases returns default, followed by the named databases in the order of their names. It omits unfinished ones.
-func (s *Set) Databases() []Database { return s.catalog.Load().Finished() }
+func (s *Set) Databases() []model.Database { return s.catalog.Load().Finished() }
 
 // Lookup returns the database with a name.
-func (s *Set) Lookup(name string) (Database, bool) {
+func (s *Set) Lookup(name string) (model.Database, bool) {
 	d, exists := s.catalog.Load().ByName[name]
 	return d, exists
 }
 
 // Engine returns the engine of a database, or ErrNoDatabase. It is the same one until the database is dropped. The Set
 // closes it. If the database has an outage, Engine returns its cause.
-func (s *Set) Engine(id DatabaseID) (*Engine, error) {
+func (s *Set) Engine(id model.DatabaseID) (*Engine, error) {
 	e, err := s.Load(id)
 	if o := s.Outage(id); err == nil && o != nil {
 		return nil, o.Cause
@@ -204,7 +204,7 @@ func (s *Set) Engine(id DatabaseID) (*Engine, error) {
 
 // Load is Engine, but also returns the engine of a database with an outage, which refuses all use until the outage
 // ends.
-func (s *Set) Load(id DatabaseID) (*Engine, error) {
+func (s *Set) Load(id model.DatabaseID) (*Engine, error) {
 	if e := s.engine(id); e != nil {
 		return e, nil
 	}
@@ -215,9 +215,9 @@ func (s *Set) Load(id DatabaseID) (*Engine, error) {
 	case e != nil:
 		return e, nil
 	case s.closed.Load():
-		return nil, ErrClosed
+		return nil, model.ErrClosed
 	case !exists:
-		return nil, ErrNoDatabase
+		return nil, model.ErrNoDatabase
 	case s.Quarantined() != nil: // it may have dropped its files
 		return nil, s.Quarantined()
 	}
@@ -230,8 +230,8 @@ func (s *Set) Load(id DatabaseID) (*Engine, error) {
 }
 
 // engine returns the engine of a database if it is loaded, or nil.
-func (s *Set) engine(id DatabaseID) *Engine {
-	if id == DefaultID {
+func (s *Set) engine(id model.DatabaseID) *Engine {
+	if id == model.DefaultID {
 		return s.root
 	}
 	found, _ := s.engines.Load(id)
@@ -252,7 +252,7 @@ func (s *Set) Awake() []*Engine { return append([]*Engine{s.root}, s.open.engine
 
 // retire forgets a database that is no longer in the catalog. Its engine is closed in the background, because that
 // waits for reads. Afterwards its files are deleted if remove is set. The caller must hold s.loading.
-func (s *Set) retire(id DatabaseID, remove bool) {
+func (s *Set) retire(id model.DatabaseID, remove bool) {
 	e, files := s.engine(id), s.files()
 	s.engines.Delete(id)
 	s.outages.end(id)
@@ -275,14 +275,14 @@ func (s *Set) retire(id DatabaseID, remove bool) {
 }
 
 // Quarantine stops the use of all databases, see Engine.Quarantine.
-func (s *Set) Quarantine(found Chain, why error) bool {
+func (s *Set) Quarantine(found model.Chain, why error) bool {
 	s.applying.acquire()
 	defer s.applying.release()
-	if now, kept := s.ChainAt(found.Index); found != (Chain{}) && (!kept || now != found) {
+	if now, kept := s.ChainAt(found.Index); found != (model.Chain{}) && (!kept || now != found) {
 		return false
 	}
 	for _, e := range s.Awake() {
-		e.Quarantine(Chain{}, why) // it ends the open transaction
+		e.Quarantine(model.Chain{}, why) // it ends the open transaction
 	}
 	return true
 }
@@ -299,7 +299,7 @@ func (s *Set) Applying() (_ Work, applies bool) { return s.root.Applying() }
 // Base returns the position of the node in the log, see raft.Machine. After a crash, files may be ahead of it.
 func (s *Set) Base() (raft.Base, error) {
 	if s.closed.Load() {
-		return raft.Base{}, ErrClosed
+		return raft.Base{}, model.ErrClosed
 	}
 	if p := s.published.Load(); p != nil {
 		return p.Base, nil

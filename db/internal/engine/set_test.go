@@ -14,15 +14,17 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
 )
 
 // twoDatabases returns a Set with the databases a and b. They and default have an empty table t.
-func twoDatabases(t *testing.T, config Config) (s *Set, l *log, a, b DatabaseID) {
+func twoDatabases(t *testing.T, config Config) (s *Set, l *log, a, b model.DatabaseID) {
 	s, l = openSet(t, config), newLog(t)
 	l.bootstrap(nil)
-	l.in(DefaultID, "create table t(v)")
+	l.in(model.DefaultID, "create table t(v)")
 	a, b = l.create("a"), l.create("b")
 	l.in(a, "create table t(v)")
 	l.in(b, "create table t(v)")
@@ -35,13 +37,13 @@ func TestDatabasesAreSeparate(t *testing.T) {
 	s, l, a, b := twoDatabases(t, Config{})
 	before := s.Default().Chain()
 	for i := range 6 {
-		l.in([]DatabaseID{a, b}[i%2], fmt.Sprintf("insert into t values(%d)", i))
+		l.in([]model.DatabaseID{a, b}[i%2], fmt.Sprintf("insert into t values(%d)", i))
 	}
 	l.mustSet(s)
 	if s.Default().Chain() != before {
 		t.Error("entries of other databases have changed default")
 	}
-	l.in(DefaultID, "alter table t rename to u") // the catalog is no reserved name of a user
+	l.in(model.DefaultID, "alter table t rename to u") // the catalog is no reserved name of a user
 	l.mustSet(s)
 	chain := s.Chain()
 	noError(t, s.Close())
@@ -65,17 +67,17 @@ func TestRefusedCreationLeavesNoFiles(t *testing.T) {
 	t.Parallel()
 	s, l := openSet(t, Config{}), newLog(t)
 	l.bootstrap(nil)
-	for _, name := range []string{"", "../a", "a/b", "A", "-a", "a\n", "ä", strings.Repeat("a", 64), DefaultDatabase} {
+	for _, name := range []string{"", "../a", "a/b", "A", "-a", "a\n", "ä", strings.Repeat("a", 64), model.DefaultDatabase} {
 		if l.create(name); l.applySet(s).Err == nil {
 			t.Errorf("the database %q was created", name)
 		}
 	}
 	l.in(7, "create table t(v)")
-	wantIs(t, l.applySet(s).Err, ErrNoDatabase)
+	wantIs(t, l.applySet(s).Err, model.ErrNoDatabase)
 	_, err := os.Stat(s.files().Top())
 	wantIs(t, err, fs.ErrNotExist)
 	noError(t, s.Close())
-	if e := openEngine(t, Config{Dir: s.root.config.Dir}); e.Chain() != s.Chain() || e.State().Format != FormatVersion {
+	if e := openEngine(t, Config{Dir: s.root.config.Dir}); e.Chain() != s.Chain() || e.State().Format != system.FormatVersion {
 		t.Errorf("the file has the chain %v and format %d", e.Chain(), e.State().Format)
 	}
 }
@@ -84,13 +86,13 @@ func TestDropDatabase(t *testing.T) {
 	t.Parallel()
 	s, l, a, _ := twoDatabases(t, Config{})
 	l.command(&commandpb.Command{Body: &commandpb.Command_SetUser{SetUser: &commandpb.SetUser{
-		Action: commandpb.SetUser_ACTION_CREATE, User: &commandpb.User{Name: "u", Role: RoleWrite, Database: "a"}, Token: &commandpb.UserToken{Hash: make([]byte, 32)}}}})
+		Action: commandpb.SetUser_ACTION_CREATE, User: &commandpb.User{Name: "u", Role: model.RoleWrite, Database: "a"}, Token: &commandpb.UserToken{Hash: make([]byte, 32)}}}})
 	l.mustSet(s)
 	if u, _ := s.Default().Users().Get("u"); u.Database != "a" {
 		t.Errorf("the user is %+v", u)
 	}
 	old := engineOf(t, s, a)
-	open, err := old.Begin(SessionValues{}, StepOptions{})
+	open, err := old.Begin(model.SessionValues{}, txn.StepOptions{})
 	noError(t, err)
 	l.dropDatabase(a)
 	again := l.create("a")
@@ -98,13 +100,13 @@ func TestDropDatabase(t *testing.T) {
 	<-old.Dropped()
 	<-open.Done()
 	l.in(a, "insert into t values(1)")
-	wantIs(t, l.applySet(s).Err, ErrNoDatabase)
+	wantIs(t, l.applySet(s).Err, model.ErrNoDatabase)
 	_, hasUser := s.Default().Users().Get("u")
 	_, hasToken := s.Default().Users().Token([32]byte{})
 	if tables := rowsOf(t, engineOf(t, s, again), "select name from sqlite_schema"); tables != "" || hasUser || hasToken {
 		t.Errorf("the new database has the tables %q, the user %v and its token %v", tables, hasUser, hasToken)
 	}
-	if l.dropDatabase(DefaultID); l.applySet(s).Err == nil {
+	if l.dropDatabase(model.DefaultID); l.applySet(s).Err == nil {
 		t.Error("default was dropped")
 	}
 	noError(t, s.Close())
@@ -115,18 +117,18 @@ func TestDropDatabase(t *testing.T) {
 func TestLimitsOfDatabases(t *testing.T) {
 	t.Parallel()
 	s, l, a, b := twoDatabases(t, Config{})
-	l.changeSetting(SettingMaxDatabases, "2")
-	if l.create("c"); !strings.Contains(fmt.Sprint(l.applySet(s).Err), SettingMaxDatabases) {
+	l.changeSetting(model.SettingMaxDatabases, "2")
+	if l.create("c"); !strings.Contains(fmt.Sprint(l.applySet(s).Err), model.SettingMaxDatabases) {
 		t.Error("a third database was created")
 	}
-	l.changeSetting(SettingDatabaseBytes, "1048576")
+	l.changeSetting(model.SettingDatabaseBytes, "1048576")
 	l.command(&commandpb.Command{Body: &commandpb.Command_LimitDatabase{LimitDatabase: &commandpb.LimitDatabase{Id: uint64(b), MaxBytes: 2 << 20}}})
 	l.mustSet(s)
-	for id, want := range map[DatabaseID]string{DefaultID: "3", a: "3", b: "6"} {
+	for id, want := range map[model.DatabaseID]string{model.DefaultID: "3", a: "3", b: "6"} {
 		for range 8 {
 			l.in(id, "insert into t values(zeroblob(300000))")
 		}
-		limit, _ := errors.AsType[*LimitError](l.applySet(s).Err)
+		limit, _ := errors.AsType[*model.LimitError](l.applySet(s).Err)
 		if got := rowsOf(t, engineOf(t, s, id), "select count(*) from t"); got != want || limit == nil {
 			t.Errorf("database %d has %s rows, want %s, and the error %v", id, got, want, limit)
 		}
@@ -139,7 +141,7 @@ func TestLimitsOfDatabases(t *testing.T) {
 	l.in(b, "delete from t where rowid = 1") // it stays too large
 	l.mustSet(s)
 	l.command(&commandpb.Command{Database: uint64(b), Body: &commandpb.Command_UploadPart{UploadPart: &commandpb.UploadPart{Sha256: make([]byte, 32), Size: 2 << 20, Content: []byte{1}}}})
-	if _, refused := errors.AsType[*LimitError](l.applySet(s).Err); !refused {
+	if _, refused := errors.AsType[*model.LimitError](l.applySet(s).Err); !refused {
 		t.Error("a file above the limit is uploaded")
 	}
 }
@@ -150,7 +152,7 @@ func TestDatabasesInherit(t *testing.T) {
 	s, l, a, b := twoDatabases(t, Config{})
 	c := l.create("c")
 	l.time += int64(1000 * time.Hour)
-	for _, id := range []DatabaseID{a, b, c} {
+	for _, id := range []model.DatabaseID{a, b, c} {
 		l.in(id, "create table u(v)")
 	}
 	l.mustSet(s)
@@ -159,11 +161,11 @@ func TestDatabasesInherit(t *testing.T) {
 	engineOf(t, s, a)
 	s.open.closeIfIdle(engineOf(t, s, b))
 	l.time -= int64(1000 * time.Hour)
-	l.changeSetting(SettingMaxRows, "1")
+	l.changeSetting(model.SettingMaxRows, "1")
 	l.command(&commandpb.Command{Body: &commandpb.Command_SetTime{SetTime: new(commandpb.SetTime)}})
-	for _, id := range []DatabaseID{a, b, c} {
+	for _, id := range []model.DatabaseID{a, b, c} {
 		l.in(id, "insert into u values(1), (2)")
-		if _, refused := errors.AsType[*LimitError](l.applySet(s).Err); !refused {
+		if _, refused := errors.AsType[*model.LimitError](l.applySet(s).Err); !refused {
 			t.Errorf("database %d ignores the setting", id)
 		}
 		l.in(id, "insert into u values(date())")
@@ -183,10 +185,10 @@ func TestSessionsOfDatabases(t *testing.T) {
 		return c
 	}
 	first := s.Age()
-	l.grow(SessionLifetime)
+	l.grow(system.SessionLifetime)
 	l.mustSet(s)
 	l.command(write(first, 1))
-	wantIs(t, l.applySet(s).Err, ErrSessionExpired)
+	wantIs(t, l.applySet(s).Err, system.ErrSessionExpired)
 	l.grow(5 * time.Minute)
 	l.mustSet(s)
 	born := s.Age()
@@ -244,7 +246,7 @@ func TestLostFileIsDamage(t *testing.T) {
 	sound := imageOf(t, s)
 	noError(t, s.Close())
 	noError(t, errors.Join(os.RemoveAll(s.files().First(a).Dir), os.RemoveAll(s.files().First(b).Dir), os.Rename(old, s.files().First(b).Dir)))
-	if err := Check(config.Dir); !Damaged(err) {
+	if err := files.Check(config.Dir); !model.Damaged(err) {
 		t.Errorf("checking: %v", err)
 	}
 	config.SnapshotDir = t.TempDir()
@@ -253,7 +255,7 @@ func TestLostFileIsDamage(t *testing.T) {
 	_, older := s.Engine(b)
 	l.in(b, "insert into t values(2)")
 	for _, err := range []error{s.Damage(), opening, older} {
-		if !Damaged(err) {
+		if !model.Damaged(err) {
 			t.Errorf("got %v, want damage", err)
 		}
 	}
@@ -261,7 +263,7 @@ func TestLostFileIsDamage(t *testing.T) {
 	if l.mustSet(s); s.Damage() != nil || rowsOf(t, engineOf(t, s, b), "select * from t") != "1 2" {
 		t.Errorf("after a snapshot: %v", s.Damage())
 	}
-	noError(t, errors.Join(s.Close(), Check(config.Dir), os.Remove(s.files().PositionFile())))
+	noError(t, errors.Join(s.Close(), files.Check(config.Dir), os.Remove(s.files().PositionFile())))
 	if _, err := OpenSet(config); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("opening without the position: %v", err)
 	}
@@ -276,7 +278,7 @@ func TestDatabasesRestWhileUsed(t *testing.T) {
 	for _, e := range []*Engine{engineOf(t, s, a), engineOf(t, s, b)} {
 		group.Go(func() {
 			for !model.IsDone(stop) {
-				_, read := e.Query(t.Context(), SessionValues{}, "select count(*) from t", nil, new(rows))
+				_, read := e.Query(t.Context(), model.SessionValues{}, "select count(*) from t", nil, new(rows))
 				_, classified := e.Classify(t.Context(), "insert into t values(1)")
 				_, held := s.Newest()
 				if err := errors.Join(read, classified, held); err != nil {
@@ -300,7 +302,7 @@ func TestEmptyFileIsDamage(t *testing.T) {
 	s, _, a, _ := twoDatabases(t, Config{})
 	noError(t, errors.Join(s.Close(), os.Truncate(s.files().First(a).File(), 0)))
 	s = openSet(t, Config{Dir: s.root.config.Dir})
-	if _, err := s.Engine(a); !Damaged(err) || s.Damage() == nil {
+	if _, err := s.Engine(a); !model.Damaged(err) || s.Damage() == nil {
 		t.Errorf("opening returns %v, and the damage is %v", err, s.Damage())
 	}
 }

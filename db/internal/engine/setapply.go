@@ -39,7 +39,7 @@ type applier struct {
 // is no such database, or if the result is its *OutageError.
 type outcomeOfEntry struct {
 	result raft.Result
-	chain  Chain
+	chain  model.Chain
 }
 
 // end informs those that wait for the end of a call that has changed the databases.
@@ -61,7 +61,7 @@ func (s *Set) Apply(entries []raft.Entry) (results []raft.Result, err error) {
 	defer s.applying.release()
 	defer func() { s.applier.end(err) }()
 	if s.closed.Load() {
-		return nil, ErrClosed
+		return nil, model.ErrClosed
 	}
 	decoded, stop := s.root.decode(&s.applier.decoder, entries)
 	defer s.applier.decoder.Release()
@@ -142,7 +142,7 @@ func (s *Set) applyGroup(entries []model.Entry) error {
 	id, index := entries[0].Database(), entries[0].ID.Index
 	stored, exists := s.position.Chains[id]
 	if !exists {
-		s.applier.ahead[index] = outcomeOfEntry{result: model.RefusedResult(index, ErrNoDatabase)}
+		s.applier.ahead[index] = outcomeOfEntry{result: model.RefusedResult(index, model.ErrNoDatabase)}
 		return nil
 	}
 	e, err := s.Load(id)
@@ -151,7 +151,7 @@ func (s *Set) applyGroup(entries []model.Entry) error {
 	}
 	if s.Outage(id) == nil && e.Applied() < index {
 		s.cuts.keep(id)
-		done := func(results []raft.Result, chain []Chain) {
+		done := func(results []raft.Result, chain []model.Chain) {
 			for i, r := range results {
 				s.applier.ahead[chain[i].Index] = outcomeOfEntry{r, chain[i]}
 			}
@@ -193,7 +193,7 @@ func (s *Set) advance(entry model.Entry, o outcomeOfEntry, change func(*files.Se
 	delete(s.applier.ahead, entry.ID.Index)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if o.chain != (Chain{}) {
+	if o.chain != (model.Chain{}) {
 		s.trail.Add(entry.Database(), s.position.Chains[entry.Database()], entry.ID.Index)
 		s.position.SetChain(entry.Database(), o.chain)
 	} else if outage, isSkipped := o.result.(*OutageError); isSkipped {
@@ -206,7 +206,7 @@ func (s *Set) advance(entry model.Entry, o outcomeOfEntry, change func(*files.Se
 		change(s.position)
 	}
 	if s.position.Advance(entry) {
-		s.history.Add([]Chain{s.position.Chain})
+		s.history.Add([]model.Chain{s.position.Chain})
 	}
 }
 
@@ -286,7 +286,7 @@ func (s *Set) applyBarrier(entry model.Entry) ([]raft.Result, error) {
 
 // followCatalog informs the named databases of a barrier. It creates the file of a database that is new or reset, and
 // returns its result chain. It also returns the databases that are no longer in the catalog.
-func (s *Set) followCatalog(entry model.Entry) (created map[DatabaseID]Chain, dropped []DatabaseID, err error) {
+func (s *Set) followCatalog(entry model.Entry) (created map[model.DatabaseID]model.Chain, dropped []model.DatabaseID, err error) {
 	root := s.root.State()
 	now := root.Catalog
 	for id := range s.position.Chains {
@@ -295,8 +295,8 @@ func (s *Set) followCatalog(entry model.Entry) (created map[DatabaseID]Chain, dr
 			dropped = append(dropped, id)
 		}
 	}
-	created = make(map[DatabaseID]Chain)
-	id, reset := DatabaseID(entry.ID.Index), DatabaseID(entry.Command.GetResetDatabase().GetId())
+	created = make(map[model.DatabaseID]model.Chain)
+	id, reset := model.DatabaseID(entry.ID.Index), model.DatabaseID(entry.Command.GetResetDatabase().GetId())
 	if _, isNew := now.ByID[id]; isNew {
 		created[id], err = s.createNamed(entry.ID)
 	} else if root.CheckReset(reset) == nil && model.ResetDatabases.In(root.Execution.Version) {
@@ -316,7 +316,7 @@ func (s *Set) followCatalog(entry model.Entry) (created map[DatabaseID]Chain, dr
 		}
 	}
 	if s.root.State().Limits.KeepChanges == 0 { // an engine deletes its own
-		err = errors.Join(err, s.files().RemoveChanges(func(id DatabaseID) bool { return s.engine(id) != nil }))
+		err = errors.Join(err, s.files().RemoveChanges(func(id model.DatabaseID) bool { return s.engine(id) != nil }))
 	}
 	return created, dropped, err
 }

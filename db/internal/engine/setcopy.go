@@ -21,7 +21,7 @@ import (
 
 // CopyOf returns a copy of a named database for a node whose own file is damaged. It checks the structure of the file
 // first. If this node has no intact file either, Damaged is true for the error. The caller must close the image.
-func (s *Set) CopyOf(ctx context.Context, id DatabaseID) (*snapshot.Image, error) {
+func (s *Set) CopyOf(ctx context.Context, id model.DatabaseID) (*snapshot.Image, error) {
 	e, err := s.Load(id)
 	if err != nil {
 		return nil, err
@@ -113,7 +113,7 @@ func (in *IncomingCopy) finish() error {
 
 // Install makes the complete copy the file of a damaged database. The node must have applied the entries that the copy
 // has. The database then has an outage until Repair has executed the later ones.
-func (in *IncomingCopy) Install(ctx context.Context, id DatabaseID) error {
+func (in *IncomingCopy) Install(ctx context.Context, id model.DatabaseID) error {
 	s := in.set
 	e, err := s.Load(id)
 	err = errors.Join(err, in.finish())
@@ -160,9 +160,9 @@ func (e *Engine) replaceFile(g files.Generation, file *system.State) error {
 }
 
 // carry copies the file of a database to the family of a snapshot that lacks it. It may be the only intact one.
-func (s *Set) carry(id DatabaseID, to files.Generation) (err error) {
+func (s *Set) carry(id model.DatabaseID, to files.Generation) (err error) {
 	f, err := files.HoldFile(s.files(), id)
-	if Damaged(err) {
+	if model.Damaged(err) {
 		return nil
 	} else if err != nil {
 		return err

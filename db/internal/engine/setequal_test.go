@@ -26,7 +26,7 @@ import (
 // The logs are results of scriptsOnly.
 func interleave(t testing.TB, random *rand.Rand, logs []*log) (_ *log, origins map[raft.Index][2]int) {
 	l, origins := beginWorkload(t), make(map[raft.Index][2]int)
-	ids, next := []DatabaseID{DefaultID}, []int{firstScript}
+	ids, next := []model.DatabaseID{model.DefaultID}, []int{firstScript}
 	for i := range logs[1:] {
 		ids, next = append(ids, l.create(fmt.Sprint("d", i))), append(next, firstScript)
 	}
@@ -68,7 +68,7 @@ func TestEqualDatabases(t *testing.T) {
 	t.Parallel()
 	w := &workload{Rand: rand.New(rand.NewPCG(*workloadSeed, 3))}
 	var logs []*log
-	var alone [][]*Result
+	var alone [][]*model.Result
 	for range 3 {
 		l := scriptsOnly(w.log(t, *workloadEntries/16))
 		logs, alone = append(logs, l), append(alone, l.applyTo(openSet(t, Config{}), l.next()-1))
@@ -76,7 +76,7 @@ func TestEqualDatabases(t *testing.T) {
 	l, origins := interleave(t, w.Rand, logs)
 	id := l.verifySet()
 	var wantHash [32]byte
-	var wantChain Chain
+	var wantChain model.Chain
 	var wantPages []string
 	for i, node := range []struct{ open, batch int }{{128, 500}, {1, 7}} {
 		s := openSet(t, Config{MaxOpen: node.open})
@@ -116,14 +116,14 @@ func layoutsOf(t testing.TB, s *Set) (layouts []string) {
 type indexLog struct {
 	*log
 	random *rand.Rand
-	ids    []DatabaseID
-	rows   map[DatabaseID][]raft.Index
+	ids    []model.DatabaseID
+	rows   map[model.DatabaseID][]raft.Index
 }
 
 func newIndexLog(t testing.TB, seed uint64, databases int) *indexLog {
-	c := &indexLog{log: newLog(t), random: rand.New(rand.NewPCG(seed, 1)), ids: []DatabaseID{DefaultID}, rows: make(map[DatabaseID][]raft.Index)}
+	c := &indexLog{log: newLog(t), random: rand.New(rand.NewPCG(seed, 1)), ids: []model.DatabaseID{model.DefaultID}, rows: make(map[model.DatabaseID][]raft.Index)}
 	c.bootstrap(nil)
-	c.in(DefaultID, "create table t(v)")
+	c.in(model.DefaultID, "create table t(v)")
 	for range databases - 1 {
 		c.addDatabase()
 	}
@@ -144,7 +144,7 @@ func (c *indexLog) addDatabase() {
 	c.ids = append(c.ids, id)
 }
 
-func (c *indexLog) writeTo(id DatabaseID) {
+func (c *indexLog) writeTo(id model.DatabaseID) {
 	c.rows[id] = append(c.rows[id], c.next())
 	c.in(id, fmt.Sprintf("insert into t values(%d)", c.next()))
 }
@@ -179,7 +179,7 @@ func powerFailure(t testing.TB, s *Set, random *rand.Rand, synced map[string]int
 }
 
 // awaitRemoval waits until the files of a dropped database are deleted, which happens in the background.
-func awaitRemoval(s *Set, id DatabaseID) {
+func awaitRemoval(s *Set, id model.DatabaseID) {
 	for {
 		if _, err := os.Stat(s.files().First(id).Dir); err != nil {
 			return
@@ -207,7 +207,7 @@ func testCrashLeavesExactPrefixes(t *testing.T) {
 	for round := range 6 {
 		switch c.write(20); round % 3 {
 		case 0:
-			c.changeSetting(SettingMaxRows, fmt.Sprint(1000+round))
+			c.changeSetting(model.SettingMaxRows, fmt.Sprint(1000+round))
 		case 1:
 			dropped := c.ids[1]
 			c.dropDatabase(dropped)
@@ -262,7 +262,7 @@ func TestDatabasesWithFailingDisk(t *testing.T) {
 	c := newIndexLog(t, 2, 3)
 	for i := range 3 {
 		c.write(10)
-		c.changeSetting(SettingMaxRows, fmt.Sprint(1000+i))
+		c.changeSetting(model.SettingMaxRows, fmt.Sprint(1000+i))
 		c.addDatabase()
 	}
 	c.dropDatabase(c.ids[1])
@@ -301,14 +301,14 @@ func TestSnapshotOfChangingDatabases(t *testing.T) {
 	c, s := newIndexLog(t, 3, 40), openSet(t, Config{MaxOpen: 8})
 	uploading, file := c.ids[2], prepare(t, foreign(t, nil, "create table t(v)"))
 	first := c.next()
-	for _, id := range []DatabaseID{uploading, DefaultID} {
+	for _, id := range []model.DatabaseID{uploading, model.DefaultID} {
 		c.command(partIn(id, file, 0, 100))
 	}
 	c.write(100)
 	c.mustSet(s)
 	noError(t, s.halt(t.Context()))
 	scratch := s.root.disk.NewScratch()
-	held, image := s.beginCut(t.Context(), DefaultID, scratch), files.NewContent(scratch)
+	held, image := s.beginCut(t.Context(), model.DefaultID, scratch), files.NewContent(scratch)
 	defer func() { noError(t, image.Close()) }()
 	s.applying.release()
 	at := s.Applied()
@@ -328,9 +328,9 @@ func TestSnapshotOfChangingDatabases(t *testing.T) {
 	c.check(other)
 	c.command(partIn(uploading, file, 100, len(file)))
 	c.command(restoreIn(uploading, first))
-	c.command(partIn(DefaultID, file, 100, len(file)))
-	c.command(restoreIn(DefaultID, first+1))
-	c.rows[uploading], c.rows[DefaultID] = nil, nil
+	c.command(partIn(model.DefaultID, file, 100, len(file)))
+	c.command(restoreIn(model.DefaultID, first+1))
+	c.rows[uploading], c.rows[model.DefaultID] = nil, nil
 	c.write(20)
 	id := c.verifySet()
 	c.mustSet(s)
@@ -352,7 +352,7 @@ func TestSnapshotReplacesDatabases(t *testing.T) {
 	c.dropDatabase(c.ids[1])
 	c.ids = slices.Delete(c.ids, 1, 2)
 	c.addDatabase()
-	c.changeSetting(SettingMaxRows, "77")
+	c.changeSetting(model.SettingMaxRows, "77")
 	c.write(20)
 	c.mustSet(s)
 	image := imageOf(t, s)
@@ -364,19 +364,19 @@ func TestSnapshotReplacesDatabases(t *testing.T) {
 	}
 	bring(t, image, in)
 	noError(t, late.DropRows(late.Applied(), errors.New("no room"), func(string) error { return nil }))
-	if _, err := kept.Query(t.Context(), SessionValues{}, "select 1", nil, new(rows)); !errors.Is(err, ErrQuarantined) || late.Size() > 1<<20 {
+	if _, err := kept.Query(t.Context(), model.SessionValues{}, "select 1", nil, new(rows)); !errors.Is(err, ErrQuarantined) || late.Size() > 1<<20 {
 		t.Errorf("without its rows the node has %d bytes, and a read returns %v", late.Size(), err)
 	}
 	noError(t, late.Restore(image.Meta(), in))
 	<-dropped.Dropped()
 	c.write(20)
 	c.mustSet(late)
-	if c.check(late); engineOf(t, late, kept.id) != kept || kept.Settings()[SettingMaxRows] != "77" {
+	if c.check(late); engineOf(t, late, kept.id) != kept || kept.Settings()[model.SettingMaxRows] != "77" {
 		t.Errorf("the engine was replaced, or has the settings %v", kept.Settings())
 	}
 	noError(t, late.Close())
 	copied := filepath.Join(t.TempDir(), "db")
-	noError(t, Duplicate(late.root.config.Dir, copied))
+	noError(t, files.Duplicate(late.root.config.Dir, copied))
 	c.check(openSet(t, Config{Dir: copied}))
 }
 
@@ -407,7 +407,7 @@ func TestCreationAfterFailure(t *testing.T) {
 	abandon(s.root)
 	s.root.committed.Store(before)
 	l.in(id, "create table t(v)")
-	l.changeSetting(SettingMaxRows, "1000")
+	l.changeSetting(model.SettingMaxRows, "1000")
 	l.applySet(s)
 	if tables := rowsOf(t, engineOf(t, s, id), "select name from sqlite_schema"); tables != "t" {
 		t.Errorf("the database has the tables %q", tables)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/snapshot"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -38,11 +39,11 @@ func noError(t testing.TB, err error) {
 }
 
 // create adds the creation of a database.
-func (l *log) create(name string) DatabaseID {
-	return DatabaseID(l.command(&commandpb.Command{Body: &commandpb.Command_CreateDatabase{CreateDatabase: &commandpb.CreateDatabase{Name: name}}}).ID.Index)
+func (l *log) create(name string) model.DatabaseID {
+	return model.DatabaseID(l.command(&commandpb.Command{Body: &commandpb.Command_CreateDatabase{CreateDatabase: &commandpb.CreateDatabase{Name: name}}}).ID.Index)
 }
 
-func (l *log) dropDatabase(id DatabaseID) {
+func (l *log) dropDatabase(id model.DatabaseID) {
 	l.command(&commandpb.Command{Body: &commandpb.Command_DropDatabase{DropDatabase: &commandpb.DropDatabase{Id: uint64(id)}}})
 }
 
@@ -50,21 +51,21 @@ func (l *log) changeSetting(name, value string) {
 	l.command(&commandpb.Command{Body: &commandpb.Command_ChangeSettings{ChangeSettings: &commandpb.ChangeSettings{Settings: map[string]string{name: value}}}})
 }
 
-func scriptIn(id DatabaseID, text string) *commandpb.Command {
+func scriptIn(id model.DatabaseID, text string) *commandpb.Command {
 	return &commandpb.Command{Database: uint64(id), Body: &commandpb.Command_Script{Script: &commandpb.Script{Statements: []*sqlpb.Statement{{Sql: text}}}}}
 }
 
 // in adds a script for a database.
-func (l *log) in(id DatabaseID, text string) raft.Entry { return l.command(scriptIn(id, text)) }
+func (l *log) in(id model.DatabaseID, text string) raft.Entry { return l.command(scriptIn(id, text)) }
 
 // applyTo applies the entries that s lacks up to an index, and returns their results.
-func (l *log) applyTo(s *Set, last raft.Index) (results []*Result) {
+func (l *log) applyTo(s *Set, last raft.Index) (results []*model.Result) {
 	l.t.Helper()
 	for s.Applied() < last {
 		some, err := s.Apply(l.entries[s.Applied():last])
 		noError(l.t, err)
 		for _, r := range some {
-			result, _ := r.(*Result)
+			result, _ := r.(*model.Result)
 			results = append(results, result)
 		}
 	}
@@ -72,7 +73,7 @@ func (l *log) applyTo(s *Set, last raft.Index) (results []*Result) {
 }
 
 // applySet applies the entries that s lacks, and returns the result of the last one.
-func (l *log) applySet(s *Set) *Result {
+func (l *log) applySet(s *Set) *model.Result {
 	l.t.Helper()
 	results := l.applyTo(s, l.next()-1)
 	return results[len(results)-1]
@@ -102,7 +103,7 @@ func hashOfSet(t testing.TB, s *Set, id [8]byte) [32]byte {
 	return v.Hash
 }
 
-func engineOf(t testing.TB, s *Set, id DatabaseID) *Engine {
+func engineOf(t testing.TB, s *Set, id model.DatabaseID) *Engine {
 	t.Helper()
 	e, err := s.Engine(id)
 	noError(t, err)
@@ -125,12 +126,12 @@ func wantIs(t testing.TB, err, want error) {
 	}
 }
 
-func partIn(id DatabaseID, file []byte, from, to int) *commandpb.Command {
+func partIn(id model.DatabaseID, file []byte, from, to int) *commandpb.Command {
 	sum := sha256.Sum256(file)
 	return &commandpb.Command{Database: uint64(id), Body: &commandpb.Command_UploadPart{UploadPart: &commandpb.UploadPart{
 		Sha256: sum[:], Size: uint64(len(file)), Offset: uint64(from), Content: file[from:to]}}}
 }
 
-func restoreIn(id DatabaseID, first raft.Index) *commandpb.Command {
+func restoreIn(id model.DatabaseID, first raft.Index) *commandpb.Command {
 	return &commandpb.Command{Database: uint64(id), Body: &commandpb.Command_Restore{Restore: &commandpb.Restore{First: uint64(first)}}}
 }

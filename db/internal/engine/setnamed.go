@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
@@ -34,10 +35,10 @@ func (s *Set) followDefault(e *Engine) error {
 }
 
 // openNamed opens the engine of a named database.
-func (s *Set) openNamed(id DatabaseID) (*Engine, error) {
+func (s *Set) openNamed(id model.DatabaseID) (*Engine, error) {
 	root := s.root
 	g, missing := s.files().Find(id)
-	if missing != nil && !Damaged(missing) {
+	if missing != nil && !model.Damaged(missing) {
 		return nil, missing
 	}
 	e := &Engine{
@@ -91,8 +92,8 @@ func checkedWriter(w *writer.Writer, err error, check func(*system.State) error)
 }
 
 // stateWithoutFile returns the state of a named database with an outage.
-func (s *Set) stateWithoutFile(id DatabaseID, chain Chain) *system.State {
-	named := &system.State{Format: CatalogFormat, Cluster: s.root.Cluster(), Chain: chain}
+func (s *Set) stateWithoutFile(id model.DatabaseID, chain model.Chain) *system.State {
+	named := &system.State{Format: system.CatalogFormat, Cluster: s.root.Cluster(), Chain: chain}
 	named.Base.Applied.Index = chain.Index
 	named.Inherit(s.root.State(), id)
 	return named
@@ -100,51 +101,51 @@ func (s *Set) stateWithoutFile(id DatabaseID, chain Chain) *system.State {
 
 // createNamed creates the file of the database that an entry has added to the catalog, and returns its result chain. It
 // replaces what an earlier attempt has left.
-func (s *Set) createNamed(entry raft.EntryID) (Chain, error) {
-	g := s.files().First(DatabaseID(entry.Index))
+func (s *Set) createNamed(entry raft.EntryID) (model.Chain, error) {
+	g := s.files().First(model.DatabaseID(entry.Index))
 	if err := g.RemoveAll(); err != nil {
-		return Chain{}, err
+		return model.Chain{}, err
 	}
 	chain, err := s.createEmpty(g, entry)
 	if err != nil {
-		return Chain{}, err
+		return model.Chain{}, err
 	}
-	s.open.setSize(DatabaseID(entry.Index), g.Size())
+	s.open.setSize(model.DatabaseID(entry.Index), g.Size())
 	return chain, g.Commit(wal.OS())
 }
 
 // resetNamed replaces the file of a database by an empty one as of an entry, and returns its result chain.
-func (s *Set) resetNamed(id DatabaseID, entry raft.EntryID) (Chain, error) {
+func (s *Set) resetNamed(id model.DatabaseID, entry raft.EntryID) (model.Chain, error) {
 	s.cuts.keep(id)
 	e, err := s.Load(id)
 	if err != nil {
-		return Chain{}, err
+		return model.Chain{}, err
 	}
 	g := e.generation.Load().Next()
 	if err := g.Remove(); err != nil {
-		return Chain{}, err
+		return model.Chain{}, err
 	}
 	chain, err := s.createEmpty(g, entry)
 	if err != nil {
-		return Chain{}, err
+		return model.Chain{}, err
 	}
 	file, err := e.stateOf(g)
 	if err != nil {
-		return Chain{}, err
+		return model.Chain{}, err
 	}
 	s.announce(files.ByReset, entry.Index, id)
 	return chain, e.replaceFile(g, file)
 }
 
 // createEmpty creates a generation of a named database whose first entry is given, and returns its result chain.
-func (s *Set) createEmpty(g files.Generation, entry raft.EntryID) (chain Chain, _ error) {
+func (s *Set) createEmpty(g files.Generation, entry raft.EntryID) (chain model.Chain, _ error) {
 	err := s.root.create(g, func(w *writer.Writer) error {
 		err := w.CreateNamed(s.root.Cluster(), entry)
 		chain = w.State.Chain
 		return err
 	})
 	if err != nil {
-		return Chain{}, fmt.Errorf("creating %s: %w", g.Path(), err)
+		return model.Chain{}, fmt.Errorf("creating %s: %w", g.Path(), err)
 	}
 	return chain, nil
 }

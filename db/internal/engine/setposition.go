@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -39,7 +40,7 @@ func (s *Set) Age() int64 { return s.now().Age }
 
 // Chain returns the result chain of the node, which is the sum of those of its databases. While a replay skips entries
 // that a file already has, it returns an earlier one or zero.
-func (s *Set) Chain() Chain { return s.now().Chain }
+func (s *Set) Chain() model.Chain { return s.now().Chain }
 
 // Replaying reports whether Chain is behind Applied.
 func (s *Set) Replaying() bool {
@@ -48,7 +49,7 @@ func (s *Set) Replaying() bool {
 }
 
 // ChainAt returns the result chain of the node after an earlier entry, see Engine.ChainAt.
-func (s *Set) ChainAt(index raft.Index) (Chain, bool) {
+func (s *Set) ChainAt(index raft.Index) (model.Chain, bool) {
 	if current := s.Chain(); current.Index == index {
 		return current, true
 	}
@@ -56,7 +57,7 @@ func (s *Set) ChainAt(index raft.Index) (Chain, bool) {
 	hash, kept := s.history.Lookup(index)
 	s.mu.Unlock()
 	if kept {
-		return Chain{Index: index, Hash: hash}, true
+		return model.Chain{Index: index, Hash: hash}, true
 	}
 	return s.root.earlierChain(index)
 }
@@ -93,7 +94,7 @@ func (s *Set) Durable() (raft.Base, error) {
 			return base, err
 		}
 	}
-	return raft.Base{}, ErrClosed
+	return raft.Base{}, model.ErrClosed
 }
 
 // sync makes the position durable and returns it. isStored is false if default has no catalog. sync does not wait for

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/raft"
@@ -51,7 +52,7 @@ func (s *Set) snapshotAll() (raft.SnapshotReader, error) {
 		return nil, nil
 	}
 	scratch := root.disk.NewScratch()
-	c, content := s.beginCut(life, DefaultID, scratch), files.NewContent(scratch)
+	c, content := s.beginCut(life, model.DefaultID, scratch), files.NewContent(scratch)
 	s.applying.release()
 	if err := errors.Join(c.collect(content), c.close()); err != nil {
 		return nil, errors.Join(fmt.Errorf("reading the databases for a snapshot: %w", err), content.Close())
@@ -84,7 +85,7 @@ func (c *cut) collect(content *files.Content) (err error) {
 		}
 		content.AddPages(f)
 		return nil
-	}, func(id DatabaseID, damage error) error {
+	}, func(id model.DatabaseID, damage error) error {
 		m.Version, described[0].Skipped = max(m.Version, files.SkippedVersion), uint64(c.position.NewestOf(id))
 		described = described[1:]
 		c.set.root.log.Warn("a snapshot lacks a database that is damaged",
@@ -142,7 +143,7 @@ func (s *Set) Restore(meta raft.SnapshotMeta, content io.ReaderAt) error {
 	h := root.txns.Lock(txn.End)
 	defer h.Unlock()
 	if s.closed.Load() {
-		return ErrClosed
+		return model.ErrClosed
 	}
 	next := root.generation.Load().Next()
 	in, err := s.install(&next, meta, content)
@@ -151,7 +152,7 @@ func (s *Set) Restore(meta raft.SnapshotMeta, content io.ReaderAt) error {
 	}
 	s.cuts.cancel(errReplaced)
 	s.published.Store(new(s.now())) // until all engines have switched
-	root.switchTo(h, next, in.states[DefaultID])
+	root.switchTo(h, next, in.states[model.DefaultID])
 	s.switchNamed(in)
 	clear(s.applier.ahead)
 	s.applier.barriers++
@@ -169,7 +170,7 @@ type installation struct {
 	// position is nil if the snapshot has no catalog.
 	position *files.SetPosition
 	// states contains the new states of the engines that are loaded and continue to exist.
-	states map[DatabaseID]*system.State
+	states map[model.DatabaseID]*system.State
 }
 
 // install creates a generation of default and its family from the content of a snapshot, and makes them the current
@@ -183,9 +184,9 @@ func (s *Set) install(g *files.Generation, meta raft.SnapshotMeta, content io.Re
 	if err != nil {
 		return in, err
 	}
-	in.states = make(map[DatabaseID]*system.State)
+	in.states = make(map[model.DatabaseID]*system.State)
 	if !stored.HasCatalog() {
-		in.states[DefaultID], err = root.installSingle(*g, meta)
+		in.states[model.DefaultID], err = root.installSingle(*g, meta)
 		return in, err
 	}
 	g.Family = g.Number
@@ -200,7 +201,7 @@ func (s *Set) install(g *files.Generation, meta raft.SnapshotMeta, content io.Re
 	if base := in.position.Base; base.Applied != meta.Applied || base.ConfigurationIndex != meta.ConfigurationIndex {
 		return in, fmt.Errorf("the content ends at %v with configuration %d", base.Applied, base.ConfigurationIndex)
 	}
-	var replaced []DatabaseID
+	var replaced []model.DatabaseID
 	for id, chain := range in.position.Chains {
 		isOwn, err := s.preferOwn(*g, id, in.position)
 		if err != nil {
@@ -227,7 +228,7 @@ func (s *Set) install(g *files.Generation, meta raft.SnapshotMeta, content io.Re
 
 // preferOwn gives the family of a snapshot this node's file of a database, if the snapshot lacks it or has no other
 // entries of it. It reports whether it has.
-func (s *Set) preferOwn(g files.Generation, id DatabaseID, at *files.SetPosition) (bool, error) {
+func (s *Set) preferOwn(g files.Generation, id model.DatabaseID, at *files.SetPosition) (bool, error) {
 	if at.Skipped[id] == 0 {
 		return s.retain(id, at.Chains[id], g.Named().First(id))
 	}
@@ -239,7 +240,7 @@ func (s *Set) preferOwn(g files.Generation, id DatabaseID, at *files.SetPosition
 }
 
 // installed returns the state of a database in the family of a snapshot, or nil if its engine is not loaded.
-func (s *Set) installed(g files.Generation, id DatabaseID, at *files.SetPosition) (*system.State, error) {
+func (s *Set) installed(g files.Generation, id model.DatabaseID, at *files.SetPosition) (*system.State, error) {
 	own, isLacking := g.Named().First(id), at.Skipped[id] != 0
 	switch e := s.engine(id); {
 	case e == nil:
@@ -256,7 +257,7 @@ func (s *Set) installed(g files.Generation, id DatabaseID, at *files.SetPosition
 // switchNamed lets the engines of named databases continue with the files of a snapshot, after default has. It cannot
 // fail.
 func (s *Set) switchNamed(in installation) {
-	var remaining map[DatabaseID]Chain
+	var remaining map[model.DatabaseID]model.Chain
 	if in.position != nil {
 		remaining = in.position.Chains
 	}

@@ -5,12 +5,13 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
 
 // SizeOf returns the size of the files of a database in bytes. It does not open them.
-func (s *Set) SizeOf(id DatabaseID) int64 {
-	if id == DefaultID {
+func (s *Set) SizeOf(id model.DatabaseID) int64 {
+	if id == model.DefaultID {
 		return s.root.Size()
 	}
 	return s.open.sizeOf(id)

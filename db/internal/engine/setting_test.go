@@ -17,7 +17,7 @@ func TestForeignKeySetting(t *testing.T) {
 		e := openEngine(t, Config{})
 		l := newLog(t)
 		rowsOf(t, e, "select 1") // a reader from before
-		l.bootstrap(map[string]string{SettingForeignKeys: value})
+		l.bootstrap(map[string]string{model.SettingForeignKeys: value})
 		l.script("create table p(id integer primary key); create table c(p references p)")
 		l.script("insert into c values(1)")
 		l.script("pragma foreign_keys=" + value)
@@ -28,7 +28,7 @@ func TestForeignKeySetting(t *testing.T) {
 		if got := rowsOf(t, e, "pragma foreign_keys"); (got == "1") != (value == "on") {
 			t.Errorf("%s: a reader says %s", value, got)
 		}
-		if e.Settings()[SettingForeignKeys] != value {
+		if e.Settings()[model.SettingForeignKeys] != value {
 			t.Errorf("settings: %v", e.Settings())
 		}
 	}
@@ -37,13 +37,13 @@ func TestForeignKeySetting(t *testing.T) {
 // A Bootstrap with a setting that is not known or has no sense is refused, with the reason, and so is it by CheckSettings.
 func TestBadSettings(t *testing.T) {
 	t.Parallel()
-	for name, value := range map[string]string{"sql.nonsense": "1", SettingForeignKeys: "maybe", SettingMaxRows: "0", SettingMaxSteps: "999",
-		SettingMaxValue: "1000000001", SettingMaxStatement: "1", SettingMaxParameters: "99", SettingRecursiveTriggers: "ON"} {
+	for name, value := range map[string]string{"sql.nonsense": "1", model.SettingForeignKeys: "maybe", model.SettingMaxRows: "0", model.SettingMaxSteps: "999",
+		model.SettingMaxValue: "1000000001", model.SettingMaxStatement: "1", model.SettingMaxParameters: "99", model.SettingRecursiveTriggers: "ON"} {
 		e := openEngine(t, Config{})
 		l := newLog(t)
 		settings := map[string]string{name: value}
 		l.bootstrap(settings)
-		err := CheckSettings(settings)
+		err := model.CheckSettings(settings)
 		if r := l.apply(e)[0]; err == nil || r.Err == nil || r.Err.Error() != err.Error() || !strings.Contains(err.Error(), name) {
 			t.Errorf("%s=%s: applied %v, checked %v", name, value, r.Err, err)
 		}
@@ -54,7 +54,7 @@ func TestBadSettings(t *testing.T) {
 }
 
 // configure adds a ChangeSettings, applies it and returns its result.
-func (l *log) configure(e *Engine, settings map[string]string) *Result {
+func (l *log) configure(e *Engine, settings map[string]string) *model.Result {
 	l.t.Helper()
 	l.changeSettings(settings)
 	results := l.apply(e)
@@ -70,7 +70,7 @@ func (l *log) changeSettings(settings map[string]string) {
 // a restart. An empty value is the default again.
 func TestChangeSettings(t *testing.T) {
 	t.Parallel()
-	var chains []Chain
+	var chains []model.Chain
 	hundred := make([]argument, 101)
 	for i := range hundred {
 		hundred[i] = integer(int64(i))
@@ -78,20 +78,20 @@ func TestChangeSettings(t *testing.T) {
 	for _, size := range []int{1, 100} {
 		e := openEngine(t, Config{})
 		l := newLog(t)
-		l.changeSettings(map[string]string{SettingMaxRows: "5"}) // too early
-		l.bootstrap(map[string]string{SettingForeignKeys: "off"})
+		l.changeSettings(map[string]string{model.SettingMaxRows: "5"}) // too early
+		l.bootstrap(map[string]string{model.SettingForeignKeys: "off"})
 		l.script("create table p(id integer primary key); create table c(p references p)")
 		l.script("insert into c values(1)")
-		l.changeSettings(map[string]string{SettingForeignKeys: "on", SettingMaxRows: "2"})
+		l.changeSettings(map[string]string{model.SettingForeignKeys: "on", model.SettingMaxRows: "2"})
 		l.script("insert into c values(2)")
 		l.script("insert into p values(1), (2), (3)")
-		l.changeSettings(map[string]string{SettingForeignKeys: "off", "sql.nonsense": "1"})
+		l.changeSettings(map[string]string{model.SettingForeignKeys: "off", "sql.nonsense": "1"})
 		l.script("insert into c values(3)")
-		l.changeSettings(map[string]string{SettingMaxRows: "", SettingMaxValue: "2097152"})
+		l.changeSettings(map[string]string{model.SettingMaxRows: "", model.SettingMaxValue: "2097152"})
 		l.script("insert into p values(1), (2), (3)")
 		l.script("select zeroblob(2097153)")
 		l.statement("select ?101", hundred...)
-		l.changeSettings(map[string]string{SettingMaxParameters: "100"})
+		l.changeSettings(map[string]string{model.SettingMaxParameters: "100"})
 		l.statement("select ?101", hundred...)
 		want := []bool{true, false, false, false, false, true, true, true, true, false, false, true, false, false, true}
 		for int(e.Applied()) < len(l.entries) {
@@ -101,7 +101,7 @@ func TestChangeSettings(t *testing.T) {
 				t.Fatal(err)
 			}
 			for i, one := range results {
-				if r := one.(*Result); (r.Err != nil) != want[applied+i] {
+				if r := one.(*model.Result); (r.Err != nil) != want[applied+i] {
 					t.Errorf("batch size %d, entry %d: %v", size, r.Index, r.Err)
 				}
 			}
@@ -112,7 +112,7 @@ func TestChangeSettings(t *testing.T) {
 		}
 		again := openEngine(t, Config{Dir: e.config.Dir})
 		s := again.Settings()
-		if s[SettingForeignKeys] != "on" || s[SettingMaxRows] != model.SettingDefaults[SettingMaxRows] || s[SettingMaxValue] != "2097152" || len(s) != len(model.SettingDefaults) {
+		if s[model.SettingForeignKeys] != "on" || s[model.SettingMaxRows] != model.SettingDefaults[model.SettingMaxRows] || s[model.SettingMaxValue] != "2097152" || len(s) != len(model.SettingDefaults) {
 			t.Errorf("settings %v", s)
 		}
 	}
@@ -130,19 +130,19 @@ func TestChangedSettingsReachReaders(t *testing.T) {
 	l.apply(e)
 	const text, many = "select zeroblob(3000000)", "select ?500"
 	read := func() error {
-		_, err := e.Query(t.Context(), SessionValues{}, text, nil, new(rows))
+		_, err := e.Query(t.Context(), model.SessionValues{}, text, nil, new(rows))
 		_, bad := e.Classify(t.Context(), many)
 		return errors.Join(err, bad)
 	}
 	if err := read(); err != nil {
 		t.Fatal(err)
 	}
-	l.configure(e, map[string]string{SettingMaxValue: "2097152", SettingMaxParameters: "400"})
+	l.configure(e, map[string]string{model.SettingMaxValue: "2097152", model.SettingMaxParameters: "400"})
 	err := read()
-	if err == nil || !strings.Contains(err.Error(), SettingMaxValue) || !strings.Contains(err.Error(), "more than 400 parameters in one statement, the limit of the setting sql.max_parameters") {
+	if err == nil || !strings.Contains(err.Error(), model.SettingMaxValue) || !strings.Contains(err.Error(), "more than 400 parameters in one statement, the limit of the setting sql.max_parameters") {
 		t.Errorf("with the new settings: %v", err)
 	}
-	l.configure(e, map[string]string{SettingMaxValue: "", SettingMaxParameters: ""})
+	l.configure(e, map[string]string{model.SettingMaxValue: "", model.SettingMaxParameters: ""})
 	if err := read(); err != nil {
 		t.Errorf("with the defaults again: %v", err)
 	}
@@ -153,14 +153,14 @@ func TestChangedSettingsReachReaders(t *testing.T) {
 // refuse it, whatever its batch. What adds up to nothing leaves nothing to the next entry either.
 func TestMendingOldViolations(t *testing.T) {
 	t.Parallel()
-	var chains []Chain
+	var chains []model.Chain
 	for _, size := range []int{1, 3, 100} {
 		e := openEngine(t, Config{})
 		l := newLog(t)
-		l.bootstrap(map[string]string{SettingForeignKeys: "off"})
+		l.bootstrap(map[string]string{model.SettingForeignKeys: "off"})
 		l.script("create table p(id integer primary key); create table c(p references p deferrable initially deferred)",
 			"create table now_(p references p); insert into c values(99), (99), (99), (98); insert into now_ values(97)")
-		l.changeSettings(map[string]string{SettingForeignKeys: "on"})
+		l.changeSettings(map[string]string{model.SettingForeignKeys: "on"})
 		l.script("insert into c values(99); insert into p values(99)")
 		l.script("insert into p values(98)")
 		l.script("insert into c values(5); insert into p values(5)")
@@ -176,7 +176,7 @@ func TestMendingOldViolations(t *testing.T) {
 				t.Fatalf("batch size %d: %v", size, err)
 			}
 			for i, one := range results {
-				if r := one.(*Result); (r.Extended == model.CodeForeignKey) != want[applied+i] {
+				if r := one.(*model.Result); (r.Extended == model.CodeForeignKey) != want[applied+i] {
 					t.Errorf("batch size %d, entry %d: %v", size, r.Index, r.Err)
 				}
 			}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
-	"github.com/rsqld/rsqld/db/internal/size"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -46,10 +45,10 @@ func (e *Engine) Leaders() []string {
 func (e *Engine) DatabaseMaxBytes() int64 { return e.State().Limits.DatabaseBytes }
 
 // NewSessionValues returns the values of a new session.
-func (e *Engine) NewSessionValues() SessionValues { return e.State().Limits.SessionValues() }
+func (e *Engine) NewSessionValues() model.SessionValues { return e.State().Limits.SessionValues() }
 
 // DecodeSessionValues returns the values of a message, or those of a new session if it is nil.
-func (e *Engine) DecodeSessionValues(m *sqlpb.SessionValues) SessionValues {
+func (e *Engine) DecodeSessionValues(m *sqlpb.SessionValues) model.SessionValues {
 	v := model.DecodeSessionValues(m, e.NewSessionValues())
 	// After a return to an earlier version, Admit would refuse all writes of the session.
 	v.DeferForeignKeys = v.DeferForeignKeys && model.LastingDeferral.In(e.Execution())
@@ -74,12 +73,6 @@ func (e *Engine) Admit(c *commandpb.Command) error { return model.CheckCommandRu
 func (e *Engine) DatabaseSettings() map[string]string {
 	return maps.Clone(e.State().DatabaseSettings)
 }
-
-// ParseSize returns the bytes of a size as settings have it, such as 512MiB or 1.5GB. 1GB is the same as 1GiB.
-func ParseSize(text string) (int64, error) { return size.Parse(text) }
-
-// ParseSizeLimit is ParseSize for a positive size. It returns 0 for the word off.
-func ParseSizeLimit(text string) (int64, error) { return size.ParseLimit(text) }
 
 // Settings returns all settings of the cluster. The caller owns the map.
 func (e *Engine) Settings() map[string]string { return maps.Clone(e.State().Settings) }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/read"
 	"github.com/rsqld/rsqld/db/internal/engine/rehearsal"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
@@ -68,11 +69,11 @@ var ErrQuarantined = errors.New("this node's database is quarantined")
 // it. Its content is not changed. found is the result chain that showed the difference. If the engine does not have
 // found in its history, a snapshot may have replaced the database since. Then Quarantine has no effect and returns
 // false. A zero found always matches.
-func (e *Engine) Quarantine(found Chain, why error) bool {
+func (e *Engine) Quarantine(found model.Chain, why error) bool {
 	refusal := fmt.Errorf("%w: %w", ErrQuarantined, why)
 	h := e.txns.Lock(txn.End) // waits for a running Apply or Restore
 	defer h.Unlock()
-	if found != (Chain{}) {
+	if found != (model.Chain{}) {
 		if now, kept := e.ChainAt(found.Index); !kept || now != found {
 			return false
 		}
@@ -87,7 +88,7 @@ func (e *Engine) Quarantined() error {
 	if why := e.quarantined.Load(); why != nil {
 		return *why
 	}
-	if e.id != DefaultID {
+	if e.id != model.DefaultID {
 		if o := e.set.Outage(e.id); o != nil {
 			return o
 		}

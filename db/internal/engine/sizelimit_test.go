@@ -14,12 +14,12 @@ import (
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
-func (l *log) limitDatabase(id DatabaseID, bytes int64) {
+func (l *log) limitDatabase(id model.DatabaseID, bytes int64) {
 	l.command(&commandpb.Command{Body: &commandpb.Command_LimitDatabase{LimitDatabase: &commandpb.LimitDatabase{Id: uint64(id), MaxBytes: bytes}}})
 }
 
 // keyed adds a write of a database with an idempotency key.
-func (l *log) keyed(id DatabaseID, key byte, text string) {
+func (l *log) keyed(id model.DatabaseID, key byte, text string) {
 	c := scriptIn(id, text)
 	c.Session, c.Seq, c.Digest = sessionID(-1, key), 1, digestOf(text)
 	l.command(c)
@@ -36,7 +36,7 @@ func plainInt(t *testing.T, e *Engine, sql string) int64 {
 }
 
 // shownSize returns the size of a database, and compares it with the sum of the pages of its users' objects.
-func shownSize(t *testing.T, s *Set, id DatabaseID) int64 {
+func shownSize(t *testing.T, s *Set, id model.DatabaseID) int64 {
 	t.Helper()
 	got, err := s.LimitedSize(id)
 	noError(t, err)
@@ -46,14 +46,16 @@ func shownSize(t *testing.T, s *Set, id DatabaseID) int64 {
 	return got
 }
 
-func isTooLarge(r *Result) bool { return r.Err != nil && ExceededLimit(r.Err) == SettingDatabaseBytes }
+func isTooLarge(r *model.Result) bool {
+	return r.Err != nil && model.ExceededLimit(r.Err) == model.SettingDatabaseBytes
+}
 
 func TestShownSizeIsContent(t *testing.T) {
 	t.Parallel()
 	s, l, a, b := twoDatabases(t, Config{})
-	l.limitDatabase(DefaultID, 8<<20)
+	l.limitDatabase(model.DefaultID, 8<<20)
 	l.limitDatabase(a, 8<<20)
-	all := []DatabaseID{DefaultID, a, b}
+	all := []model.DatabaseID{model.DefaultID, a, b}
 	for i, text := range []string{
 		"create table dbstat(name, pgsize, aggregate); create table u(v not null)",
 		"insert into t values(zeroblob(100000)) returning v",
@@ -120,7 +122,7 @@ func TestStoredResultsAreBounded(t *testing.T) {
 	}
 	for range 66 { // only another database has entries
 		l.time += int64(time.Minute)
-		l.in(DefaultID, "delete from t")
+		l.in(model.DefaultID, "delete from t")
 	}
 	l.in(a, "delete from t")
 	if l.mustSet(s); plainInt(t, e, "select count(*) from _rsqld_sessions") != 0 {
@@ -190,7 +192,7 @@ func TestDeletingIsNoWayAroundLimit(t *testing.T) {
 	fill(1_000_000, 1_500_000)
 	noError(t, s.Close())
 	s = openSet(t, Config{Dir: s.root.config.Dir})
-	l.grow(2 * SessionLifetime)
+	l.grow(2 * system.SessionLifetime)
 	fill(1_000_000, 1_500_000)
 	fill(1_600_000, 2_400_000)
 	fill(1_000_000, shownSize(t, s, a)*3/2)
@@ -199,20 +201,20 @@ func TestDeletingIsNoWayAroundLimit(t *testing.T) {
 func TestSizeLimitOfVersion3(t *testing.T) {
 	t.Parallel()
 	l, e := openAt(t, 3)
-	l.changeSetting(SettingDatabaseBytes, "1048576")
+	l.changeSetting(model.SettingDatabaseBytes, "1048576")
 	l.must(e, "create table t(v); create table old(v); insert into t values(zeroblob(100000)), (1)",
 		"create trigger keep after delete on t begin insert into old values(zeroblob(20000)); end")
 	for key := range byte(30) {
 		l.numbered(sessionID(-1, key), 1, "update t set v = v returning v")
 	}
-	l.grow(2 * SessionLifetime)
+	l.grow(2 * system.SessionLifetime)
 	if r := l.run(e, "delete from t where rowid = 2"); !isTooLarge(r) {
 		t.Errorf("a deletion that takes pages: %v", r.Err)
 	}
 	if bytes := plainInt(t, e, "select sum(length(result)) from _rsqld_sessions"); bytes < 3_000_000 {
 		t.Errorf("the results have only %d bytes", bytes)
 	}
-	l.setExecution(Version{Number: 4, Library: Newest().Library})
+	l.setExecution(model.Version{Number: 4, Library: model.Newest().Library})
 	l.must(e, "insert into t values(zeroblob(800000))")
 }
 
@@ -225,7 +227,7 @@ func TestEqualAtSizeLimit(t *testing.T) {
 	}
 	for seed := range seeds {
 		l, random := newLog(t), rand.New(rand.NewPCG(seed, 0))
-		l.bootstrap(map[string]string{SettingDatabaseBytes: "1048576"})
+		l.bootstrap(map[string]string{model.SettingDatabaseBytes: "1048576"})
 		l.script(indexedNotes+unindexing, `create table t(v not null); insert into t values(zeroblob(500000));
 			create view v as select 1; create trigger fill instead of delete on v begin insert into t values(zeroblob(90000)); end`)
 		writes := []string{
@@ -252,13 +254,13 @@ func TestEqualAtSizeLimit(t *testing.T) {
 func TestSettingsInBytes(t *testing.T) {
 	t.Parallel()
 	for name := range model.SettingDefaults {
-		got, err := SettingsInBytes(map[string]string{name: "1.5GB"})
+		got, err := model.SettingsInBytes(map[string]string{name: "1.5GB"})
 		if want := map[bool]string{true: "1610612736", false: "1.5GB"}[strings.HasSuffix(name, "_bytes")]; err != nil || got[name] != want {
 			t.Errorf("%s is %q, %v; want %q", name, got[name], err, want)
 		}
 	}
 	for value, isValid := range map[string]bool{"off": true, "": true, "1,5GB": false, "on": false} {
-		if got, err := SettingsInBytes(map[string]string{SettingDatabaseBytes: value}); (err == nil) != isValid || isValid && got[SettingDatabaseBytes] != value {
+		if got, err := model.SettingsInBytes(map[string]string{model.SettingDatabaseBytes: value}); (err == nil) != isValid || isValid && got[model.SettingDatabaseBytes] != value {
 			t.Errorf("%q is %v, %v", value, got, err)
 		}
 	}

@@ -26,7 +26,7 @@ func (e *Engine) Snapshot() (raft.SnapshotReader, error) {
 	e.connecting.RLock()
 	defer e.connecting.RUnlock()
 	if e.closed.Load() {
-		return nil, ErrClosed
+		return nil, model.ErrClosed
 	}
 	if err := cmp.Or(e.Quarantined(), e.Damage()); err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func (e *Engine) Gather(ctx context.Context, in *snapshot.Incoming) error {
 	e.connecting.RLock()
 	defer e.connecting.RUnlock()
 	if e.closed.Load() {
-		return ErrClosed
+		return model.ErrClosed
 	}
 	ctx, cancel := e.within(ctx)
 	defer cancel()
@@ -101,7 +101,7 @@ func (e *Engine) Restore(meta raft.SnapshotMeta, content io.ReaderAt) error {
 	h := e.txns.Lock(txn.End)
 	defer h.Unlock()
 	if e.closed.Load() {
-		return ErrClosed
+		return model.ErrClosed
 	}
 	next := e.generation.Load().Next()
 	var installed *system.State
@@ -138,7 +138,7 @@ func (e *Engine) installSingle(g files.Generation, meta raft.SnapshotMeta) (*sys
 			uploaded, s.Upload.Have)
 	}
 	if e.set != nil {
-		e.set.announce(files.BySnapshot, meta.Applied.Index, DefaultID)
+		e.set.announce(files.BySnapshot, meta.Applied.Index, model.DefaultID)
 	}
 	return s, g.Commit(wal.OS())
 }
@@ -214,7 +214,7 @@ func (e *Engine) SnapshotSize() (bytes int64, fits bool, err error) {
 	e.connecting.RLock()
 	defer e.connecting.RUnlock()
 	if e.closed.Load() {
-		return 0, false, ErrClosed
+		return 0, false, model.ErrClosed
 	}
 	conn, err := e.generation.Load().Open(e.reserved(sqlite.CheckpointOptions()))
 	if err != nil {

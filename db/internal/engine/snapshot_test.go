@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft/wal"
 	"github.com/rsqld/rsqld/snapshot"
@@ -179,7 +180,7 @@ func TestSnapshotBesideWritesAndReads(t *testing.T) {
 	old.bootstrap(nil)
 	old.must(target, "create table t(id); insert into t values(7), (8)")
 	var seen []string
-	_, err := target.Query(t.Context(), SessionValues{}, "select id from t", nil, &rows{onRow: func() error {
+	_, err := target.Query(t.Context(), model.SessionValues{}, "select id from t", nil, &rows{onRow: func() error {
 		if len(seen) == 0 {
 			if err := target.set.Restore(image.Meta(), image); err != nil {
 				t.Fatal(err)
@@ -338,7 +339,7 @@ func TestSnapshotEndsWithTheEngine(t *testing.T) {
 	e := openEngine(t, Config{})
 	l := newLog(t)
 	l.bootstrap(nil)
-	l.budget = UnlimitedBudget()
+	l.budget = model.UnlimitedBudget()
 	l.must(e, "create table t(b); insert into t with recursive n(i) as (select 1 union all select i + 1 from n where i < 900) select randomblob(20000) from n")
 	outcome := make(chan error, 1)
 	go func() {
@@ -352,7 +353,7 @@ func TestSnapshotEndsWithTheEngine(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-outcome // both success and an error are correct
-	if _, err := e.set.Snapshot(); !errors.Is(err, ErrClosed) {
+	if _, err := e.set.Snapshot(); !errors.Is(err, model.ErrClosed) {
 		t.Errorf("after Close: %v", err)
 	}
 	if left, _ := filepath.Glob(filepath.Join(e.config.SnapshotDir, "outgoing-*")); len(left) != 0 {
@@ -391,7 +392,7 @@ func TestDurable(t *testing.T) {
 	reading, release, read := make(chan struct{}), make(chan struct{}), make(chan error, 1)
 	go func() { // prevents a complete checkpoint
 		var once sync.Once
-		_, err := e.Query(t.Context(), SessionValues{}, "select * from t", nil, &rows{onRow: func() error { once.Do(func() { close(reading) }); <-release; return nil }})
+		_, err := e.Query(t.Context(), model.SessionValues{}, "select * from t", nil, &rows{onRow: func() error { once.Do(func() { close(reading) }); <-release; return nil }})
 		read <- err
 	}()
 	<-reading

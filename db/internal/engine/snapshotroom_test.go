@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -39,7 +40,7 @@ func TestDropRows(t *testing.T) {
 		restarted.Cluster != before.Cluster || restarted.Execution != before.Execution {
 		t.Errorf("the state after a restart is %+v, want %+v", restarted, before)
 	}
-	if _, err := pin.Query(t.Context(), "select a from t", nil, &rows{}); !errors.Is(err, ErrSwitched) {
+	if _, err := pin.Query(t.Context(), "select a from t", nil, &rows{}); !errors.Is(err, model.ErrSwitched) {
 		t.Errorf("an older read returns %v", err)
 	}
 	if err := e.Reads().WithReader(t.Context(), func(*sqlite.Conn) error { return nil }); !errors.Is(err, why) {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -36,7 +38,7 @@ func TestReadsEndBeforeTheDiskIsFull(t *testing.T) {
 				}
 			}
 			_, err = pin.Query(t.Context(), "select count(*) from t", nil, &rows{})
-			if small := disk < 1<<30; small != (errors.Is(err, ErrSwitched) && strings.Contains(err.Error(), "disk.reserve")) || !small && err != nil {
+			if small := disk < 1<<30; small != (errors.Is(err, model.ErrSwitched) && strings.Contains(err.Error(), "disk.reserve")) || !small && err != nil {
 				t.Errorf("the old read returns %v", err)
 			}
 			if got := rowsOf(t, e, "select count(*) from t"); got != fmt.Sprint(inserts) {
@@ -53,7 +55,7 @@ func TestEntryAwaitsRoomForItsCheckpoint(t *testing.T) {
 	e.disk.FreeSpace = func(string) (int64, error) { return disk - e.Size(), nil }
 	l.must(e, "create table t(a)")
 	entry := l.script("insert into t values(zeroblob(1e6)), (zeroblob(1e6)), (zeroblob(1e6)), (zeroblob(1e6))")
-	if results, err := e.set.Apply([]raft.Entry{entry}); len(results) != 0 || !Full(err) {
+	if results, err := e.set.Apply([]raft.Entry{entry}); len(results) != 0 || !files.Full(err) {
 		t.Fatalf("Apply returns %d results and %v", len(results), err)
 	}
 	if owed := e.set.Owed(); owed > 1<<20 {

@@ -9,13 +9,14 @@ import (
 
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/raft"
 )
 
 // expect announces an entry of the log to e.
-func (l *log) expect(e *Engine, entry raft.Entry) *Pending {
+func (l *log) expect(e *Engine, entry raft.Entry) *txn.Pending {
 	l.t.Helper()
 	c, err := command.Decode(entry.Data)
 	if err != nil {
@@ -25,13 +26,13 @@ func (l *log) expect(e *Engine, entry raft.Entry) *Pending {
 }
 
 // applyOne applies the next entry that e has not applied, and returns its result.
-func (l *log) applyOne(e *Engine) *Result {
+func (l *log) applyOne(e *Engine) *model.Result {
 	l.t.Helper()
 	results, err := e.set.Apply(l.entries[e.Applied():][:1])
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	return results[0].(*Result)
+	return results[0].(*model.Result)
 }
 
 // beginConcurrent begins a concurrent transaction on e.
@@ -42,7 +43,7 @@ func (l *log) beginConcurrent(e *Engine) *interactive {
 }
 
 // queue ends the transaction and announces its entry.
-func (x *interactive) queue() *Pending {
+func (x *interactive) queue() *txn.Pending {
 	x.t.Helper()
 	x.finish()
 	return x.l.expect(x.engine, x.l.entries[len(x.l.entries)-1])
@@ -58,7 +59,7 @@ func openWithTable(t testing.TB, settings map[string]string) (*Engine, *log) {
 
 func TestSpeculation(t *testing.T) {
 	t.Parallel()
-	e, l := openWithTable(t, map[string]string{SettingKeepChanges: "1h"})
+	e, l := openWithTable(t, map[string]string{model.SettingKeepChanges: "1h"})
 	l.expect(e, l.script("update t set n = 10 where id = 1"))
 	l.expect(e, l.script("update t set n = n + 1 where id = 1"))
 	x := l.begin(e)
@@ -119,7 +120,7 @@ func TestLostPredecessor(t *testing.T) {
 	t.Run("before the commit", func(t *testing.T) {
 		_, _, x, replace := start(t)
 		replace()
-		if _, err := x.Finish(t.Context()); !errors.Is(err, ErrOvertaken) || !errors.Is(x.AwaitEntries(t.Context()), ErrOvertaken) {
+		if _, err := x.Finish(t.Context()); !errors.Is(err, txn.ErrOvertaken) || !errors.Is(x.AwaitEntries(t.Context()), txn.ErrOvertaken) {
 			t.Errorf("got %v and %v, want ErrOvertaken", err, x.AwaitEntries(t.Context()))
 		}
 	})
@@ -131,7 +132,7 @@ func TestLostPredecessor(t *testing.T) {
 		}
 		replace()
 		l.command(&commandpb.Command{Body: &commandpb.Command_Transaction{Transaction: steps}})
-		if r := l.apply(e)[1]; !errors.Is(r.Err, ErrStepDiffers) || rowsOf(t, e, "select n from t where id = 1") != "20" {
+		if r := l.apply(e)[1]; !errors.Is(r.Err, model.ErrStepDiffers) || rowsOf(t, e, "select n from t where id = 1") != "20" {
 			t.Errorf("got %v, want ErrStepDiffers and no change", r.Err)
 		}
 	})
@@ -192,7 +193,7 @@ func TestEqualSpeculation(t *testing.T) {
 	w := &workload{Rand: rand.New(rand.NewPCG(*workloadSeed, 7))}
 	l := newLog(t)
 	late, prompt := openEngine(t, Config{}), openEngine(t, Config{})
-	l.bootstrap(map[string]string{SettingMaxSteps: "50000", SettingMaxRows: "500", SettingMaxValue: "2097152"})
+	l.bootstrap(map[string]string{model.SettingMaxSteps: "50000", model.SettingMaxRows: "500", model.SettingMaxValue: "2097152"})
 	l.must(late, workloadSchema)
 	speculated := 0
 	// prepare applies the entries that the next call would wait for, and sometimes another one.

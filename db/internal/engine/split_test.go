@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
 // What splitting a script costs grows with its length and not with its square: SQLite is given each byte a bounded
@@ -12,7 +14,7 @@ func TestSplittingIsLinear(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
-	l.budget = UnlimitedBudget()
+	l.budget = model.UnlimitedBudget()
 	l.must(e, "create table t(a)")
 	small := "insert into t values(1);\n"
 	scripts := map[string]func(n int) string{
@@ -79,7 +81,7 @@ func TestMaxStatement(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Config{})
 	l := newLog(t)
-	l.bootstrap(map[string]string{SettingMaxStatement: "9000"})
+	l.bootstrap(map[string]string{model.SettingMaxStatement: "9000"})
 	l.apply(e)
 	for length, tooLong := range map[int]bool{100: false, 8900: false, 9000: false, 9001: true, 40_000: true} {
 		one := fmt.Sprintf("select '%s'", strings.Repeat("x", length-len("select ''")))

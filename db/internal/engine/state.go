@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
@@ -16,28 +17,28 @@ import (
 func (e *Engine) State() *system.State { return e.committed.Load() }
 
 // Token returns the join token with the given ID, if it exists.
-func (e *Engine) Token(id [8]byte) (Token, bool) {
+func (e *Engine) Token(id [8]byte) (system.Token, bool) {
 	token, known := e.State().Tokens[id]
 	return token, known
 }
 
 // Tokens returns all join tokens, the oldest first.
-func (e *Engine) Tokens() []Token {
-	return slices.SortedFunc(maps.Values(e.State().Tokens), func(a, b Token) int {
+func (e *Engine) Tokens() []system.Token {
+	return slices.SortedFunc(maps.Values(e.State().Tokens), func(a, b system.Token) int {
 		return cmp.Or(cmp.Compare(a.Created, b.Created), bytes.Compare(a.ID[:], b.ID[:]))
 	})
 }
 
 // Users returns the users as of the newest applied entry.
-func (e *Engine) Users() *Users { return e.State().Users }
+func (e *Engine) Users() *system.Users { return e.State().Users }
 
 // Authorities returns the authorities that the cluster trusts, the newest first: two during a rotation, none before
 // Bootstrap. The caller must not modify them.
-func (e *Engine) Authorities() []Authority { return e.State().Authorities }
+func (e *Engine) Authorities() []system.Authority { return e.State().Authorities }
 
 // Recall returns the result that an entry with this session, number and digest would have now without being executed.
 // It returns nil if the entry would be executed.
-func (e *Engine) Recall(session [16]byte, seq, digest uint64) (r *Result, err error) {
+func (e *Engine) Recall(session [16]byte, seq, digest uint64) (r *model.Result, err error) {
 	write, age := &commandpb.Command{Session: session[:], Seq: seq, Digest: digest}, e.Age()
 	err = e.reads.Inspect(func(conn *sqlite.Conn) (err error) {
 		r, err = system.RecallFrom(conn, write, age)
@@ -58,11 +59,11 @@ func (e *Engine) AppliedTerm() raft.Term { return e.State().Base.Applied.Term }
 func (e *Engine) Applied() raft.Index { return e.State().Base.Applied.Index }
 
 // Chain returns the result chain after the last applied entry.
-func (e *Engine) Chain() Chain { return e.State().Chain }
+func (e *Engine) Chain() model.Chain { return e.State().Chain }
 
 // ChainAt returns the result chain after an earlier entry. It is available for the last 65,536 entries that were
 // applied since the start.
-func (e *Engine) ChainAt(index raft.Index) (Chain, bool) {
+func (e *Engine) ChainAt(index raft.Index) (model.Chain, bool) {
 	if current := e.Chain(); current.Index == index {
 		return current, true
 	}
@@ -70,11 +71,11 @@ func (e *Engine) ChainAt(index raft.Index) (Chain, bool) {
 }
 
 // earlierChain returns a result chain from the history.
-func (e *Engine) earlierChain(index raft.Index) (Chain, bool) {
+func (e *Engine) earlierChain(index raft.Index) (model.Chain, bool) {
 	e.chains.Lock()
 	defer e.chains.Unlock()
 	hash, kept := e.history.Lookup(index)
-	return Chain{Index: index, Hash: hash}, kept
+	return model.Chain{Index: index, Hash: hash}, kept
 }
 
 // Cluster returns the ID of the cluster, or zero before Bootstrap was applied.
@@ -84,7 +85,7 @@ func (e *Engine) Cluster() [16]byte { return e.State().Cluster }
 func (e *Engine) Epoch() string { return e.State().Epoch }
 
 // Members returns the members, sorted by ID. The caller must not change them.
-func (e *Engine) Members() []Member { return e.State().Members }
+func (e *Engine) Members() []system.Member { return e.State().Members }
 
 // MemberKey returns the public key (PKIX, DER) of a current or removed member, or nil if there is none. The caller must
 // not change it.
@@ -97,4 +98,4 @@ func (e *Engine) LastTime() int64 { return e.State().Time }
 func (e *Engine) Age() int64 { return max(e.State().Age, e.nodeAge(0)) }
 
 // Upload returns the uploaded file as of the newest applied entry.
-func (e *Engine) Upload() Upload { return e.State().Upload }
+func (e *Engine) Upload() system.Upload { return e.State().Upload }

@@ -94,10 +94,10 @@ func TestAge(t *testing.T) {
 	l.time += int64(years)
 	l.script("select 1")
 	l.time -= int64(years)
-	l.grow(SessionLifetime)
+	l.grow(system.SessionLifetime)
 	l.sweep()
 	l.numbered(session, 1, "insert into t values(1)")
-	if r := l.one(e); !errors.Is(r.Err, ErrSessionExpired) {
+	if r := l.one(e); !errors.Is(r.Err, system.ErrSessionExpired) {
 		t.Errorf("an hour later: %+v", r)
 	}
 	if n, err := model.QueryInt(writerOf(e).Conn, "select count(*) from _rsqld_sessions"); err != nil || n != 0 {

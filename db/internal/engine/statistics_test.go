@@ -1,6 +1,10 @@
 package engine
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+)
 
 // After each change of the statistics, a reader that has run a query before has the plan of a new connection.
 func TestReadsUseNewStatistics(t *testing.T) {
@@ -18,8 +22,8 @@ func TestReadsUseNewStatistics(t *testing.T) {
 		"drop table sqlite_stat1; drop table sqlite_stat4",
 	} {
 		for _, inTransaction := range []bool{false, true} {
-			l, e := openAt(t, NewestVersion)
-			l.budget = UnlimitedBudget()
+			l, e := openAt(t, model.NewestVersion)
+			l.budget = model.UnlimitedBudget()
 			l.must(e, `create table t(a, b, c); create index by_a on t(a, c); create index by_b on t(b, c desc);
 				insert into t values(1, 1, 'a'), (1, 1, 'b');
 				with recursive n(i) as (select 2 union all select i+1 from n where i < 99)

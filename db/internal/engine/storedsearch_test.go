@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -23,7 +24,7 @@ func TestStoredSearch(t *testing.T) {
 			"create table t(a check(a match 'x'))":               false,
 			"alter table note add b check(b is null or bm25(b))": false,
 		} {
-			l.in(DefaultID, statement)
+			l.in(model.DefaultID, statement)
 			if err := l.apply(e)[0].Err; (err == nil) != works {
 				t.Errorf("version %d: %s: %v", version, statement, err)
 			}
@@ -31,7 +32,7 @@ func TestStoredSearch(t *testing.T) {
 		if !searches {
 			continue
 		}
-		earlier := Version{Number: 5, Library: sqlite.Newest}
+		earlier := model.Version{Number: 5, Library: sqlite.Newest}
 		if err := e.CheckSchema(t.Context(), earlier); !errors.Is(err, ErrIncompatible) {
 			t.Errorf("the way back: %v", err)
 		}

@@ -5,13 +5,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // readWith returns the rows or the error of a read in a session with switches.
 func readWith(t *testing.T, e *Engine, s sqlite.Switches, sql string) string {
 	var got rows
-	if _, err := e.Query(t.Context(), SessionValues{Switches: s}, sql, nil, &got); err != nil {
+	if _, err := e.Query(t.Context(), model.SessionValues{Switches: s}, sql, nil, &got); err != nil {
 		return err.Error()
 	}
 	return got.String()
@@ -38,7 +39,7 @@ func TestLikeBlobs(t *testing.T) {
 			if s == 0 {
 				want = rowsOf(t, e, count("iif(typeof(a) = 'blob', 'no match', a)"))
 			}
-			l.session = &SessionValues{Switches: s}
+			l.session = &model.SessionValues{Switches: s}
 			l.must(e, fmt.Sprintf("insert into v%d values (1)", i))
 			read, written := readWith(t, e, s, count("a")), rowsOf(t, e, "select n from seen")
 			if read != want || written != want {
@@ -85,7 +86,7 @@ func TestRecursiveTriggersOfSession(t *testing.T) {
 	t.Parallel()
 	for setting, usual := range map[string]string{"off": "0|2", "on": "1|5"} {
 		e, l := openEngine(t, Config{MaxReaders: 1}), newLog(t)
-		l.bootstrap(map[string]string{SettingRecursiveTriggers: setting})
+		l.bootstrap(map[string]string{model.SettingRecursiveTriggers: setting})
 		l.must(e, `create table t(n);
 			create trigger r after insert on t when new.n < 5 begin insert into t values (new.n + 1); end`)
 		for _, test := range [][2]string{{"=on", "1|5"}, {"", usual}, {"=off", "0|2"}, {"", usual}} {
@@ -125,13 +126,13 @@ func TestLocalTimeOfSession(t *testing.T) {
 // A search for a prefix keeps its index under like_blobs, and finds blobs when there are some.
 func TestLikeBlobsUsesIndex(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	l.must(e, "create table t(a text primary key); insert into t values ('ab'), ('c')")
 	const plan = "explain query plan select a from t where a glob 'a*'"
 	if got, want := readWith(t, e, sqlite.LikeBlobs, plan), readWith(t, e, 0, plan); got != want {
 		t.Errorf("the plan is %s instead of %s", got, want)
 	}
-	l.session = &SessionValues{Switches: sqlite.LikeBlobs}
+	l.session = &model.SessionValues{Switches: sqlite.LikeBlobs}
 	for _, value := range []string{"'ac'", "x'6162'", "'ad'"} {
 		l.must(e, "insert into t values ("+value+")")
 		l.must(e, "delete from t where a glob 'a*'")

@@ -27,7 +27,7 @@ func TestBootstrap(t *testing.T) {
 	t.Parallel()
 	e, l := founded(t)
 	l.bootstrap(nil)
-	if r := l.apply(e)[0]; !errors.Is(r.Err, ErrBootstrapped) || r.Code != sqlite.CodeError {
+	if r := l.apply(e)[0]; !errors.Is(r.Err, model.ErrBootstrapped) || r.Code != sqlite.CodeError {
 		t.Errorf("a second one: %v", r.Err)
 	}
 	for range 2 {
@@ -38,7 +38,7 @@ func TestBootstrap(t *testing.T) {
 		if token, known := e.Token([8]byte([]byte("standing"))); !known || !token.Standing || token.Uses != 0 {
 			t.Fatalf("the standing token: %+v, %t", token, known)
 		}
-		if e.Settings()[SettingMaxRows] != model.SettingDefaults[SettingMaxRows] {
+		if e.Settings()[model.SettingMaxRows] != model.SettingDefaults[model.SettingMaxRows] {
 			t.Fatalf("settings %v", e.Settings())
 		}
 		if err := e.Close(); err != nil {
@@ -58,7 +58,7 @@ func TestSetMember(t *testing.T) {
 	t.Parallel()
 	e, l := founded(t)
 	id := l.use(e, "standing", "key", false).Node
-	set := func(m *commandpb.SetMember) *Result {
+	set := func(m *commandpb.SetMember) *model.Result {
 		l.command(&commandpb.Command{Body: &commandpb.Command_SetMember{SetMember: m}})
 		return l.apply(e)[0]
 	}
@@ -66,18 +66,18 @@ func TestSetMember(t *testing.T) {
 	if r := set(&commandpb.SetMember{Member: member}); r.Err != nil || e.Members()[1].Address != "new:1" || string(e.Members()[1].PublicKey) != "key" {
 		t.Errorf("changing: %v, members %v", r.Err, e.Members())
 	}
-	if r := set(&commandpb.SetMember{Member: &commandpb.Member{Id: 99}}); !errors.Is(r.Err, ErrMemberUnknown) {
+	if r := set(&commandpb.SetMember{Member: &commandpb.Member{Id: 99}}); !errors.Is(r.Err, model.ErrMemberUnknown) {
 		t.Errorf("changing one that is not there: %v", r.Err)
 	}
 	if r := set(&commandpb.SetMember{Member: member, Removed: true}); r.Err != nil || len(e.Members()) != 1 {
 		t.Errorf("removing: %v, members %v", r.Err, e.Members())
 	}
 	for _, removed := range []bool{false, true} {
-		if r := set(&commandpb.SetMember{Member: member, Removed: removed}); !errors.Is(r.Err, ErrMemberUnknown) {
+		if r := set(&commandpb.SetMember{Member: member, Removed: removed}); !errors.Is(r.Err, model.ErrMemberUnknown) {
 			t.Errorf("a removed one: %v", r.Err)
 		}
 	}
-	if r := l.use(e, "standing", "key", false); !errors.Is(r.Err, ErrMemberRemoved) {
+	if r := l.use(e, "standing", "key", false); !errors.Is(r.Err, model.ErrMemberRemoved) {
 		t.Errorf("joining again with the key: %v", r.Err)
 	}
 }
@@ -101,7 +101,7 @@ func TestRecover(t *testing.T) {
 		}
 	}
 	recover(survivor, "1-0123456789abcdef")
-	if r := l.use(e, "standing", "lost", false); !errors.Is(r.Err, ErrMemberRemoved) {
+	if r := l.use(e, "standing", "lost", false); !errors.Is(r.Err, model.ErrMemberRemoved) {
 		t.Errorf("node %d joins again with its key: %v", lost, r.Err)
 	}
 	recover(survivor, "2-0123456789abcdef")

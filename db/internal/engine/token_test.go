@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/raft"
 )
 
-func (l *log) mint(e *Engine, id string, change func(*commandpb.MintToken)) *Result {
+func (l *log) mint(e *Engine, id string, change func(*commandpb.MintToken)) *model.Result {
 	l.t.Helper()
 	m := &commandpb.MintToken{Id: []byte(id), Key: make([]byte, 32), Uses: 1}
 	if change != nil {
@@ -20,7 +22,7 @@ func (l *log) mint(e *Engine, id string, change func(*commandpb.MintToken)) *Res
 	return l.apply(e)[0]
 }
 
-func (l *log) use(e *Engine, id, key string, learner bool) *Result {
+func (l *log) use(e *Engine, id, key string, learner bool) *model.Result {
 	l.t.Helper()
 	l.command(&commandpb.Command{Body: &commandpb.Command_UseToken{UseToken: &commandpb.UseToken{
 		Id: []byte(id), Member: &commandpb.Member{Name: "n-" + key, Address: key + ":1", Learner: learner, PublicKey: []byte(key)}}}})
@@ -43,7 +45,7 @@ func TestUseTokenIsIdempotent(t *testing.T) {
 	if token, _ := e.Token([8]byte([]byte("token--1"))); token.Used != 1 {
 		t.Errorf("the token was used %d times", token.Used)
 	}
-	if other := l.use(e, "token--1", "key of n3", false); !errors.Is(other.Err, ErrTokenUsed) || other.Node != 0 {
+	if other := l.use(e, "token--1", "key of n3", false); !errors.Is(other.Err, model.ErrTokenUsed) || other.Node != 0 {
 		t.Errorf("another key with the used token: %+v", other)
 	}
 	for i, key := range []string{"key of n3", "key of n4", "key of n5"} {
@@ -54,7 +56,7 @@ func TestUseTokenIsIdempotent(t *testing.T) {
 }
 
 // admit adds a node with the join secret, whose proof the leader has verified.
-func (l *log) admit(e *Engine, name, address string, isDefault bool) *Result {
+func (l *log) admit(e *Engine, name, address string, isDefault bool) *model.Result {
 	l.t.Helper()
 	l.command(&commandpb.Command{Body: &commandpb.Command_UseToken{UseToken: &commandpb.UseToken{DefaultName: isDefault,
 		Member: &commandpb.Member{Name: name, Address: address, PublicKey: fmt.Appendf(nil, "key %d", l.next())}}}})
@@ -99,7 +101,7 @@ func TestChangingNames(t *testing.T) {
 	for version, want := range map[uint32]string{5: "n1 a b c", 6: "n1 a-old b-old d"} {
 		l, e := openAt(t, version)
 		for _, name := range []string{"a", "b", "c", "n1"} {
-			if r := l.admit(e, name, "a:1", false); errors.Is(r.Err, ErrMemberName) != (name == "n1") {
+			if r := l.admit(e, name, "a:1", false); errors.Is(r.Err, model.ErrMemberName) != (name == "n1") {
 				t.Errorf("version %d, admitting %s: %v", version, name, r.Err)
 			}
 		}
@@ -146,7 +148,7 @@ func TestMemberNames(t *testing.T) {
 		for _, m := range e.Members() {
 			names = append(names, m.Name)
 		}
-		if got := strings.Join(names, " "); errors.Is(r.Err, ErrMemberName) != step.refused || !step.refused && r.Err != nil || got != step.names {
+		if got := strings.Join(names, " "); errors.Is(r.Err, model.ErrMemberName) != step.refused || !step.refused && r.Err != nil || got != step.names {
 			t.Errorf("%+v: %v, and the names are %s", step, r.Err, got)
 		}
 	}
@@ -167,26 +169,26 @@ func TestTokenLimits(t *testing.T) {
 		learner    bool
 		want       error
 	}{
-		{"absent--", "a", false, ErrTokenUnknown},
-		{"standing", "", false, ErrMemberKey},
-		{"learner-", "b", false, ErrTokenLearner},
+		{"absent--", "a", false, model.ErrTokenUnknown},
+		{"standing", "", false, model.ErrMemberKey},
+		{"learner-", "b", false, model.ErrTokenLearner},
 		{"learner-", "b", true, nil},
 		{"expires-", "c", false, nil}, // six seconds after the token was created
-		{"expires-", "d", false, ErrTokenExpired},
+		{"expires-", "d", false, model.ErrTokenExpired},
 	}
 	for _, test := range tests {
 		if r := l.use(e, test.token, test.key, test.learner); !errors.Is(r.Err, test.want) || (r.Node != 0) != (test.want == nil) {
 			t.Errorf("%s by %q: got %v, want %v", test.token, test.key, r.Err, test.want)
 		}
 	}
-	if r := l.mint(e, "learner-", func(m *commandpb.MintToken) { m.Key[0] = 1 }); !errors.Is(r.Err, ErrTokenExists) {
+	if r := l.mint(e, "learner-", func(m *commandpb.MintToken) { m.Key[0] = 1 }); !errors.Is(r.Err, model.ErrTokenExists) {
 		t.Errorf("the same id with another key: %v", r.Err)
 	}
 	if r := l.mint(e, "standing", func(m *commandpb.MintToken) { m.Standing = true }); r.Err != nil {
 		t.Errorf("the same token again: %v", r.Err)
 	}
 	l.mint(e, "standin2", func(m *commandpb.MintToken) { m.Standing, m.Uses = true, 0 })
-	if r := l.use(e, "standing", "f", false); !errors.Is(r.Err, ErrTokenUnknown) {
+	if r := l.use(e, "standing", "f", false); !errors.Is(r.Err, model.ErrTokenUnknown) {
 		t.Errorf("the replaced standing token: %v", r.Err)
 	}
 }
@@ -223,7 +225,7 @@ func TestStandingToken(t *testing.T) {
 	l.time += int64(years)
 	l.script("select 1")
 	l.configuration(3)
-	want := l.time + int64(StandingLifetime)
+	want := l.time + int64(system.StandingLifetime)
 	l.script("insert or rollback into t values(1), (1)")
 	l.configuration(4)
 	if l.apply(e); expires() != want {
@@ -231,7 +233,7 @@ func TestStandingToken(t *testing.T) {
 	}
 	l.time = right
 	l.setTime()
-	want = l.time + int64(StandingLifetime)
+	want = l.time + int64(system.StandingLifetime)
 	l.command(&commandpb.Command{Body: &commandpb.Command_Recover{Recover: &commandpb.Recover{Epoch: "1-0123456789abcdef",
 		Survivor: &commandpb.Member{Id: 1, PublicKey: []byte("survivor")}}}})
 	l.configuration(1)
@@ -243,7 +245,7 @@ func TestStandingToken(t *testing.T) {
 		t.Errorf("within its day: %v", r.Err)
 	}
 	l.time = want
-	if r := l.use(e, "standing", "b", false); !errors.Is(r.Err, ErrTokenExpired) {
+	if r := l.use(e, "standing", "b", false); !errors.Is(r.Err, model.ErrTokenExpired) {
 		t.Errorf("after its day: %v", r.Err)
 	}
 	if r := l.use(e, "standing", "a", false); r.Err != nil {
@@ -255,13 +257,13 @@ func TestRevokeToken(t *testing.T) {
 	t.Parallel()
 	e, l := founded(t)
 	l.mint(e, "revoked-", nil)
-	for _, want := range []error{nil, ErrTokenUnknown} {
+	for _, want := range []error{nil, model.ErrTokenUnknown} {
 		l.command(&commandpb.Command{Body: &commandpb.Command_RevokeToken{RevokeToken: &commandpb.RevokeToken{Id: []byte("revoked-")}}})
 		if r := l.apply(e)[0]; !errors.Is(r.Err, want) {
 			t.Errorf("revoking it: got %v, want %v", r.Err, want)
 		}
 	}
-	if r := l.use(e, "revoked-", "a", false); !errors.Is(r.Err, ErrTokenUnknown) {
+	if r := l.use(e, "revoked-", "a", false); !errors.Is(r.Err, model.ErrTokenUnknown) {
 		t.Errorf("joining with it: %v", r.Err)
 	}
 }
@@ -271,16 +273,16 @@ func TestRevokeToken(t *testing.T) {
 func TestMaxTokens(t *testing.T) {
 	t.Parallel()
 	e, l := founded(t)
-	for i := range MaxTokens - 1 {
+	for i := range model.MaxTokens - 1 {
 		if r := l.mint(e, fmt.Sprintf("token%03d", i), nil); r.Err != nil {
 			t.Fatal(r.Err)
 		}
 	}
-	if r := l.mint(e, "too many", nil); !errors.Is(r.Err, ErrTooManyTokens) || len(e.Tokens()) != MaxTokens {
-		t.Errorf("token %d: %v; there are %d", MaxTokens+1, r.Err, len(e.Tokens()))
+	if r := l.mint(e, "too many", nil); !errors.Is(r.Err, model.ErrTooManyTokens) || len(e.Tokens()) != model.MaxTokens {
+		t.Errorf("token %d: %v; there are %d", model.MaxTokens+1, r.Err, len(e.Tokens()))
 	}
 	l.use(e, "token007", "key", false)
-	if r := l.mint(e, "new one ", nil); r.Err != nil || len(e.Tokens()) != MaxTokens {
+	if r := l.mint(e, "new one ", nil); r.Err != nil || len(e.Tokens()) != model.MaxTokens {
 		t.Errorf("after one was used up: %v; there are %d", r.Err, len(e.Tokens()))
 	}
 	l.mint(e, "rotated ", func(m *commandpb.MintToken) { m.Standing, m.Uses, m.Maker = true, 0, "ann" })

@@ -15,7 +15,7 @@ func TestLongValues(t *testing.T) {
 	sql := "insert into t values" + strings.Repeat("(1,'a',-2,x'00',3.5,'c',NULL),\n", rows-1) + "(1,2,3,4,5,6,7)"
 	for version, want := range map[uint32]string{2: "0", 3: fmt.Sprint(rows)} {
 		l, e := openAt(t, version)
-		l.budget = UnlimitedBudget()
+		l.budget = model.UnlimitedBudget()
 		l.must(e, "create table t(a, b, c, d, e, f, g)")
 		_, classified := e.Classify(t.Context(), sql)
 		for _, err := range []error{classified, l.run(e, sql).Err} {
@@ -43,9 +43,9 @@ func numberedCopies(n int, text string) string {
 func TestLongCase(t *testing.T) {
 	t.Parallel()
 	sql := "update t set a = case a" + numberedCopies(1001, " when # then -#") + " end"
-	for version, factored := range map[uint32]bool{3: true, NewestVersion: false} {
+	for version, factored := range map[uint32]bool{3: true, model.NewestVersion: false} {
 		l, e := openAt(t, version)
-		l.budget = UnlimitedBudget()
+		l.budget = model.UnlimitedBudget()
 		l.must(e, "create table t(a); insert into t values(2)")
 		steps := l.must(e, sql).Steps - model.StatementSteps - int64(len(sql)) // without the compilation
 		if steps >= 1000 != factored || rowsOf(t, e, "select a from t") != "-2" {

@@ -12,13 +12,15 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // interactive runs a transaction for a test.
 type interactive struct {
 	engine *Engine
-	*Transaction
+	*txn.Transaction
 	t    testing.TB
 	l    *log
 	seed uint64
@@ -41,17 +43,17 @@ func (l *log) begin(e *Engine) *interactive {
 }
 
 // stamp gives each statement a time of its own.
-func (x *interactive) stamp() StepOptions {
+func (x *interactive) stamp() txn.StepOptions {
 	x.l.time += 13_000_000
 	x.seed = x.seed*0x9e3779b97f4a7c15 + 1
-	return StepOptions{UnixNano: x.l.time, Seed: x.seed}
+	return txn.StepOptions{UnixNano: x.l.time, Seed: x.seed}
 }
 
 // try runs all statements of a text and returns the rows of the last.
 func (x *interactive) try(text string, args ...argument) (string, error) {
 	x.t.Helper()
 	var got rows
-	left := NewArguments(withArguments(text, args...))
+	left := model.NewArguments(withArguments(text, args...))
 	for text != "" {
 		r, rest, err := x.Run(x.t.Context(), x.stamp(), text, &left)
 		if err != nil {
@@ -158,7 +160,7 @@ func TestTransactionOver(t *testing.T) {
 			ctx, cancel := context.WithCancelCause(t.Context())
 			defer cancel(nil)
 			writerOf(e).Config().Inserted = func(sqlite.Update) { cancel(context.DeadlineExceeded) } // while it writes
-			_, _, err := x.Run(ctx, x.stamp(), endless, new(Arguments))
+			_, _, err := x.Run(ctx, x.stamp(), endless, new(model.Arguments))
 			return err
 		}, "deadline exceeded"},
 		"close": {func(_ *log, e *Engine, x *interactive) error {
@@ -168,7 +170,7 @@ func TestTransactionOver(t *testing.T) {
 			return x.Err()
 		}, "closed"},
 		"quarantine": {func(_ *log, e *Engine, x *interactive) error {
-			e.set.Quarantine(Chain{}, errors.New("it differs"))
+			e.set.Quarantine(model.Chain{}, errors.New("it differs"))
 			return x.Err()
 		}, "entries"},
 	} {
@@ -179,21 +181,21 @@ func TestTransactionOver(t *testing.T) {
 			if name == "a cancelled write" {
 				steps = "10000000000"
 			}
-			l.bootstrap(map[string]string{SettingMaxSteps: steps, SettingMaxRows: "10000000000"})
+			l.bootstrap(map[string]string{model.SettingMaxSteps: steps, model.SettingMaxRows: "10000000000"})
 			l.must(e, "create table t(id integer primary key, a unique); insert into t(a) values('one')")
 			before := e.Chain()
 			x := l.begin(e)
 			x.must("insert into t(a) values('gone')")
 			x.must("create table gone(a)")
 			err := c.end(l, e, x)
-			if err == nil || !errors.Is(err, ErrTransactionOver) || !strings.Contains(err.Error(), c.want) {
+			if err == nil || !errors.Is(err, model.ErrTransactionOver) || !strings.Contains(err.Error(), c.want) {
 				t.Fatalf("it ended with %v", err)
 			}
 			<-x.Done()
-			if _, err := x.try("select 1"); !errors.Is(err, ErrTransactionOver) {
+			if _, err := x.try("select 1"); !errors.Is(err, model.ErrTransactionOver) {
 				t.Errorf("a statement after its end: %v", err)
 			}
-			if steps, err := x.Finish(t.Context()); steps != nil || !errors.Is(err, ErrTransactionOver) {
+			if steps, err := x.Finish(t.Context()); steps != nil || !errors.Is(err, model.ErrTransactionOver) {
 				t.Errorf("finished with %v, %v", steps, err)
 			}
 			if name == "close" || name == "quarantine" {
@@ -221,17 +223,17 @@ func TestTransactionGoesOn(t *testing.T) {
 	x.must("insert into t(a) values('kept')")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, _, err := x.Run(ctx, x.stamp(), "with recursive n(i) as (select 1 union all select i + 1 from n) select count(*) from n", new(Arguments)); !errors.Is(err, context.Canceled) {
+	if _, _, err := x.Run(ctx, x.stamp(), "with recursive n(i) as (select 1 union all select i + 1 from n) select count(*) from n", new(model.Arguments)); !errors.Is(err, context.Canceled) {
 		t.Errorf("cancelled: %v", err)
 	}
 	for _, refused := range []string{"begin", "commit", "rollback", "release none", "rollback to none", "savepoint _rsqld_entry", "rollback to _rsqld_entry",
 		"attach 'x' as y", "select * from _rsqld_meta", "insert into nowhere values(1)", "not sql", "select ?", "insert into t(a) values(sqlite_version())",
 		"create virtual table v using fts5(a); savepoint s; rollback to s"} {
-		if got, err := x.try(refused); err == nil || errors.Is(err, ErrTransactionOver) {
+		if got, err := x.try(refused); err == nil || errors.Is(err, model.ErrTransactionOver) {
 			t.Errorf("%q: %q, %v", refused, got, err)
 		}
 	}
-	if _, err := e.Begin(SessionValues{ForeignKeys: true}, x.stamp()); !errors.Is(err, ErrTransactionOpen) {
+	if _, err := e.Begin(model.SessionValues{ForeignKeys: true}, x.stamp()); !errors.Is(err, txn.ErrTransactionOpen) {
 		t.Errorf("a second one: %v", err)
 	}
 	x.finish()
@@ -312,7 +314,7 @@ func TestStepDiffers(t *testing.T) {
 		steps = proto.CloneOf(steps)
 		change(steps.Steps[1])
 		l.command(&commandpb.Command{Body: &commandpb.Command_Transaction{Transaction: steps}})
-		if r := l.one(e); !errors.Is(r.Err, ErrStepDiffers) || r.Statement != 1 || r.SQL == "" {
+		if r := l.one(e); !errors.Is(r.Err, model.ErrStepDiffers) || r.Statement != 1 || r.SQL == "" {
 			t.Errorf("%s: %+v", name, r)
 		}
 		if got := rowsOf(t, e, "select count(*) from t"); got != "0" {
@@ -335,7 +337,7 @@ func TestAbandon(t *testing.T) {
 		t.Fatal(err)
 	}
 	session := sessionID(l.passed.Age, 1)
-	ask := func(seq uint64) *Result {
+	ask := func(seq uint64) *model.Result {
 		l.command(&commandpb.Command{Session: session, Seq: seq, Body: &commandpb.Command_Abandon{Abandon: &commandpb.Abandon{}}})
 		return l.one(e)
 	}
@@ -346,11 +348,11 @@ func TestAbandon(t *testing.T) {
 	if r := ask(1); r.Err != nil || !r.Repeated {
 		t.Errorf("asked for a commit that happened: %+v", r)
 	}
-	if r := ask(2); !errors.Is(r.Err, ErrAbandoned) {
+	if r := ask(2); !errors.Is(r.Err, model.ErrAbandoned) {
 		t.Errorf("asked for one that did not: %+v", r)
 	}
 	l.command(&commandpb.Command{Session: session, Seq: 2, Body: &commandpb.Command_Transaction{Transaction: steps}})
-	if r := l.one(e); r.Err == nil || r.Err.Error() != ErrAbandoned.Error() {
+	if r := l.one(e); r.Err == nil || r.Err.Error() != model.ErrAbandoned.Error() {
 		t.Errorf("one that was abandoned before: %+v", r)
 	}
 	if got := rowsOf(t, e, "select count(*) from t"); got != "1" {
@@ -366,7 +368,7 @@ func TestTransactionSpools(t *testing.T) {
 	l.bootstrap(nil)
 	l.must(e, "create table t(a)")
 	x := l.begin(e)
-	r, _, err := x.Run(t.Context(), x.stamp(), "with n(i) as (select 1 union all select i + 1 from n where i < 9000) select i, zeroblob(999) from n", new(Arguments))
+	r, _, err := x.Run(t.Context(), x.stamp(), "with n(i) as (select 1 union all select i + 1 from n where i < 9000) select i, zeroblob(999) from n", new(model.Arguments))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -415,7 +417,7 @@ func TestEqualTransactions(t *testing.T) {
 	w := &workload{Rand: rand.New(rand.NewPCG(*workloadSeed, 99))}
 	l := newLog(t)
 	leader := openEngine(t, Config{})
-	l.bootstrap(map[string]string{SettingMaxSteps: "50000", SettingMaxRows: "500", SettingMaxValue: "2097152"})
+	l.bootstrap(map[string]string{model.SettingMaxSteps: "50000", model.SettingMaxRows: "500", model.SettingMaxValue: "2097152"})
 	l.must(leader, workloadSchema)
 	transactions, committed, over := *workloadEntries/2, 0, 0
 	if testing.Short() {
@@ -453,7 +455,7 @@ func TestEqualTransactions(t *testing.T) {
 		}
 		committed++
 		var after rows
-		if _, err := leader.Query(t.Context(), SessionValues{}, workloadContent, nil, &after); saw != "" && (err != nil || after.String() != saw) {
+		if _, err := leader.Query(t.Context(), model.SessionValues{}, workloadContent, nil, &after); saw != "" && (err != nil || after.String() != saw) {
 			t.Fatalf("transaction %d saw\n%s\nand came to\n%s\n(%v)\n%v", i, saw, after.String(), err, steps)
 		}
 	}
@@ -470,7 +472,7 @@ func TestEqualTransactions(t *testing.T) {
 // Programs such as gorm never release the savepoints of their nested transactions.
 func TestManySavepoints(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	x := l.begin(e)
 	x.must("create table t(a); insert into t values (1)")
 	x.must(strings.Repeat("savepoint s;", 10_001))

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/policy"
 	"github.com/rsqld/rsqld/db/internal/engine/read"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/internal/share"
@@ -24,23 +26,23 @@ const maxTrials = 2
 //
 // The trial ends with ctx, after Engine.ReaderTimeout (ErrTrialTimeout), or when its changes exceed the setting
 // sql.max_bytes or the free disk space (ErrTrialSpace). Its memory and temporary files are limited as those of reads.
-func (e *Engine) Try(ctx context.Context, c *commandpb.Command) (t *Trial, err error) {
+func (e *Engine) Try(ctx context.Context, c *commandpb.Command) (t *writer.Trial, err error) {
 	for {
 		t, err = e.try(ctx, c)
-		if !errors.Is(err, ErrSwitched) {
+		if !errors.Is(err, model.ErrSwitched) {
 			return t, err
 		}
 	}
 }
 
-func (e *Engine) try(ctx context.Context, c *commandpb.Command) (t *Trial, err error) {
+func (e *Engine) try(ctx context.Context, c *commandpb.Command) (t *writer.Trial, err error) {
 	if err := e.Quarantined(); err != nil {
 		return nil, err
 	}
 	job, user, tracker := model.JobOf(ctx), share.UserOf(ctx), usage.Of(ctx)
 	ctx, end := e.within(ctx)
 	defer end()
-	ctx = usage.With(share.WithUser(WithJob(ctx, job), user), tracker) // within drops the values
+	ctx = usage.With(share.WithUser(model.WithJob(ctx, job), user), tracker) // within drops the values
 	model.SetQueued(job, true)
 	if err := e.trials.Wait(ctx, user); err != nil {
 		return nil, read.WaitError(ctx, err)
@@ -60,12 +62,12 @@ func (e *Engine) try(ctx context.Context, c *commandpb.Command) (t *Trial, err e
 }
 
 // tryOn executes a script on a view of a reader's snapshot.
-func (e *Engine) tryOn(ctx context.Context, snapshot *sqlite.Conn, c *commandpb.Command) (t *Trial, err error) {
+func (e *Engine) tryOn(ctx context.Context, snapshot *sqlite.Conn, c *commandpb.Command) (t *writer.Trial, err error) {
 	if err := model.Exec(snapshot, "BEGIN"); err != nil {
 		return nil, fmt.Errorf("taking a snapshot: %w", err)
 	}
 	defer func() { err = errors.Join(err, model.Exec(snapshot, "ROLLBACK")) }()
-	limit, fullErr := e.room.TrialLimit(OnlyDeletes(c))
+	limit, fullErr := e.room.TrialLimit(policy.OnlyDeletes(c))
 	file, err := e.disk.CreateTemp()
 	if err != nil {
 		return nil, fmt.Errorf("trying a request: %w", err)
@@ -85,7 +87,7 @@ func (e *Engine) tryOn(ctx context.Context, snapshot *sqlite.Conn, c *commandpb.
 		return nil, err
 	}
 	t, err = e.runTrial(ctx, w, c)
-	if err == nil && errors.Is(t.Result.Err, ErrTempSpace) {
+	if err == nil && errors.Is(t.Result.Err, files.ErrTempSpace) {
 		err = t.Result.Err // a limit of this node, which an entry does not have
 	}
 	var fromSQLite *sqlite.Error
@@ -93,8 +95,8 @@ func (e *Engine) tryOn(ctx context.Context, snapshot *sqlite.Conn, c *commandpb.
 		err = fromSQLite.Limit
 	} else if errors.Is(view.Err(), sqlite.ErrViewFull) {
 		err = fullErr
-	} else if Full(view.Err()) || Full(err) && !errors.Is(err, ErrTempSpace) {
-		err = ErrTrialSpace
+	} else if files.Full(view.Err()) || files.Full(err) && !errors.Is(err, files.ErrTempSpace) {
+		err = files.ErrTrialSpace
 	}
 	if err == nil {
 		t.Bytes = view.Written()
@@ -104,7 +106,7 @@ func (e *Engine) tryOn(ctx context.Context, snapshot *sqlite.Conn, c *commandpb.
 
 // runTrial executes a script with the writer of a view. Like a read, it takes turns, so that one core remains for
 // writes.
-func (e *Engine) runTrial(ctx context.Context, w *writer.Writer, c *commandpb.Command) (*Trial, error) {
+func (e *Engine) runTrial(ctx context.Context, w *writer.Writer, c *commandpb.Command) (*writer.Trial, error) {
 	user := share.UserOf(ctx)
 	if err := e.limits.BeginTurn(ctx, user); err != nil {
 		return nil, err
@@ -121,7 +123,7 @@ func (e *Engine) runTrial(ctx context.Context, w *writer.Writer, c *commandpb.Co
 		model.AddSteps(job, steps)
 		began = e.limits.Yield(user, began)
 	})
-	if context.Cause(ctx) == model.ErrLong || err == nil && errors.Is(t.Result.Err, ErrHeavy) {
+	if context.Cause(ctx) == model.ErrLong || err == nil && errors.Is(t.Result.Err, model.ErrHeavy) {
 		return nil, model.ErrLong
 	}
 	if err == nil && !t.Result.Repeated && model.Doubtful(t.Result.Err) {

@@ -6,14 +6,15 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
-func (l *log) createUnfinished(name string) DatabaseID {
+func (l *log) createUnfinished(name string) model.DatabaseID {
 	create := &commandpb.CreateDatabase{Name: name, Unfinished: true}
-	return DatabaseID(l.command(&commandpb.Command{Body: &commandpb.Command_CreateDatabase{CreateDatabase: create}}).ID.Index)
+	return model.DatabaseID(l.command(&commandpb.Command{Body: &commandpb.Command_CreateDatabase{CreateDatabase: create}}).ID.Index)
 }
 
-func (l *log) finishDatabase(id DatabaseID, name, foreignKeys string) {
+func (l *log) finishDatabase(id model.DatabaseID, name, foreignKeys string) {
 	finish := &commandpb.FinishDatabase{Id: uint64(id), Name: name, ForeignKeys: foreignKeys}
 	l.command(&commandpb.Command{Body: &commandpb.Command_FinishDatabase{FinishDatabase: finish}})
 }
@@ -36,10 +37,10 @@ func TestUnfinishedDatabase(t *testing.T) {
 		add  func()
 		want error
 	}{
-		{func() { l.createUnfinished("a") }, ErrDatabaseExists},
-		{func() { l.finishDatabase(b, "b", "off") }, ErrDatabaseExists},
-		{func() { l.finishDatabase(b, "c", "off") }, ErrNoDatabase},
-		{func() { l.finishDatabase(a, "a", "on") }, ErrNoDatabase},
+		{func() { l.createUnfinished("a") }, model.ErrDatabaseExists},
+		{func() { l.finishDatabase(b, "b", "off") }, model.ErrDatabaseExists},
+		{func() { l.finishDatabase(b, "c", "off") }, model.ErrNoDatabase},
+		{func() { l.finishDatabase(a, "a", "on") }, model.ErrNoDatabase},
 	} {
 		if c.add(); !errors.Is(l.applySet(s).Err, c.want) {
 			t.Errorf("entry %d is not refused with %v", i, c.want)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -38,13 +40,13 @@ func TestUpload(t *testing.T) {
 		{func() { first = l.next(); l.part(file, 0, 3) }, nil, "012"},
 		{func() { l.part(file, 0, 3) }, nil, "012"},
 		{func() { l.part(file, 5, 7) }, nil, "012"},
-		{func() { l.part(other, 0, 3) }, ErrUploading, "012"},
+		{func() { l.part(other, 0, 3) }, model.ErrUploading, "012"},
 		{func() { l.part(file, 3, 8) }, nil, "01234567"},
-		{func() { l.finish(first) }, ErrNoUpload, "01234567"},
+		{func() { l.finish(first) }, model.ErrNoUpload, "01234567"},
 		{func() { l.drop(first, 3) }, nil, "01234567"},
 		{func() { l.drop(first+1, 8) }, nil, "01234567"},
 		{func() { l.drop(first, 8) }, nil, ""},
-		{func() { l.finish(first) }, ErrNoUpload, ""},
+		{func() { l.finish(first) }, model.ErrNoUpload, ""},
 		{func() { l.part(other, 0, 2); l.drop(l.next()-1, 2); l.part(file, 0, 1) }, nil, "0"},
 	} {
 		step.add()
@@ -55,7 +57,7 @@ func TestUpload(t *testing.T) {
 	}
 	copied := copyFiles(t, e)
 	duplicate := filepath.Join(t.TempDir(), "duplicate")
-	if err := Duplicate(copied.Dir, duplicate); err != nil {
+	if err := files.Duplicate(copied.Dir, duplicate); err != nil {
 		t.Fatal(err)
 	}
 	for _, config := range []Config{copied, {Dir: duplicate}} {
@@ -72,7 +74,7 @@ func TestUploadWithoutRoom(t *testing.T) {
 	l.bootstrap(nil)
 	l.part([]byte("content"), 0, 7)
 	e.disk.FreeSpace = func(string) (int64, error) { return DefaultReserve + 6, nil }
-	if _, err := e.set.Apply(l.entries); !Full(err) || e.Applied() != 1 || !strings.Contains(err.Error(), "not enough room") {
+	if _, err := e.set.Apply(l.entries); !files.Full(err) || e.Applied() != 1 || !strings.Contains(err.Error(), "not enough room") {
 		t.Errorf("applied up to %d: %v", e.Applied(), err)
 	}
 	e.disk.FreeSpace = func(string) (int64, error) { return DefaultReserve + 7, nil }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/restorefile"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -35,7 +36,7 @@ func answerOf(t *testing.T, e *Engine, sql string) string {
 // libSQL 0.5.29 has the same rows, with distances rounded to 32 bits, and refuses the same queries. The exceptions are marked.
 func TestVectorQueries(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	l.must(e, vectorSchema, `create table k(key text primary key, v F32_BLOB(2)) without rowid;
 		create index p on k(libsql_vector_idx(v, 'METRIC=L2')) where key > 'a' -- not all`,
 		"insert into k values ('a', '[1,1]'), ('b', '[2,2]'), ('c', '[1,1.5]'); create view near as select id from vector_top_k('i', '[1,0]', 1)")
@@ -87,7 +88,7 @@ func TestVectorQueries(t *testing.T) {
 // Each way to write an indexed column checks the dimensions of this column. The failed statement changes nothing.
 func TestVectorIndexChecksWrites(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	l.must(e, vectorSchema, `create table feed(x); create trigger fed after insert on feed begin insert into t(v) values (new.x); end;
 		create table k(a, b, v F32_BLOB(2), primary key (a, b)) without rowid; create index p on k(libsql_vector_idx(v)) where a > 0;
 		insert into k values (1, 1, '[1,2]'); create table late(v F32_BLOB(2)); insert into late values ('[1,2]'), ('[1,2,3]')`)
@@ -133,8 +134,8 @@ func TestVectorIndexChecksWrites(t *testing.T) {
 func TestVectorSearchEndsAtMaxSteps(t *testing.T) {
 	t.Parallel()
 	l, e := newLog(t), openEngine(t, Config{})
-	l.bootstrap(map[string]string{SettingMaxSteps: "200000"})
-	l.budget = UnlimitedBudget()
+	l.bootstrap(map[string]string{model.SettingMaxSteps: "200000"})
+	l.budget = model.UnlimitedBudget()
 	l.must(e, `create table t(v, d); with recursive n(i) as (select 1 union all select i + 1 from n where i < 50)
 		insert into t(v) select zeroblob(4 * 4096) from n`)
 	l.must(e, "update t set d = (select min(length(o.v) + length(t.v)) from t o)") // the same loops without distances
@@ -147,7 +148,7 @@ func TestVectorSearchEndsAtMaxSteps(t *testing.T) {
 		}
 		l.must(e, search+" where rowid = 1")
 		steps = append(steps, writerOf(e).Work().Steps)
-		if limit, ok := errors.AsType[*LimitError](l.run(e, search).Err); !ok || limit.Setting != SettingMaxSteps {
+		if limit, ok := errors.AsType[*model.LimitError](l.run(e, search).Err); !ok || limit.Setting != model.SettingMaxSteps {
 			t.Fatalf("the search has ended with %v", limit)
 		}
 	}
@@ -159,7 +160,7 @@ func TestVectorSearchEndsAtMaxSteps(t *testing.T) {
 
 func TestVersion2HasNoVectors(t *testing.T) {
 	t.Parallel()
-	version2 := Version{Number: 2, Library: sqlite.Newest}
+	version2 := model.Version{Number: 2, Library: sqlite.Newest}
 	library := sqlite.Newest.Fingerprint()
 	if released := sha256.Sum256(append(library[:], 0, 0, 0, 2)); string(version2.Execution().Fingerprint) != string(released[:]) {
 		t.Error("the fingerprint of version 2 has changed")
@@ -173,7 +174,7 @@ func TestVersion2HasNoVectors(t *testing.T) {
 			t.Errorf("%s: the read has %s, and the write %v", sql, read, write)
 		}
 	}
-	l.setExecution(Version{Number: uint32(model.VectorSearch), Library: sqlite.Newest})
+	l.setExecution(model.Version{Number: uint32(model.VectorSearch), Library: sqlite.Newest})
 	l.must(e, "insert into t values (vector('[1]')); create table vector(vector vector(3))")
 	if err := e.CheckSchema(t.Context(), version2); err != nil || answerOf(t, e, "select vector_extract(v) from t") != "[1]" {
 		t.Fatalf("after the upgrade: %v", err)
@@ -194,7 +195,7 @@ func TestVersion2HasNoVectors(t *testing.T) {
 // A trial, a backup with its integrity check, a restore and a verification work with a vector index.
 func TestVectorIndexInCopies(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	l.must(e, vectorSchema)
 	if pieces, err := e.Classify(t.Context(), "select * from vector_top_k('i', '[0,1]', 2)"); err != nil || fmt.Sprint(pieces[0].Class) != "read" {
 		t.Errorf("classifying: %v, %v", pieces, err)
@@ -205,14 +206,14 @@ func TestVectorIndexInCopies(t *testing.T) {
 	}
 	path := backupFile(t, e)
 	l.must(e, "drop table t")
-	prepared, err := PrepareRestore(t.Context(), path, path+".prepared")
+	prepared, err := restorefile.PrepareRestore(t.Context(), path, path+".prepared")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := restorefile.CheckRestorable(t.Context(), prepared.Path, Newest()); err != nil {
+	if err := restorefile.CheckRestorable(t.Context(), prepared.Path, model.Newest()); err != nil {
 		t.Error(err)
 	}
-	if err := restorefile.CheckRestorable(t.Context(), prepared.Path, Version{Number: 2, Library: sqlite.Newest}); !errors.Is(err, ErrNotRestorable) {
+	if err := restorefile.CheckRestorable(t.Context(), prepared.Path, model.Version{Number: 2, Library: sqlite.Newest}); !errors.Is(err, model.ErrNotRestorable) {
 		t.Errorf("version 2: %v", err)
 	}
 	l.restore(prepare(t, path))
@@ -225,7 +226,7 @@ func TestVectorIndexInCopies(t *testing.T) {
 	if got := rowsOf(t, e, "select id from vector_top_k('i', '[0,1]', 2)"); got != "2 5" {
 		t.Errorf("the search finds %s", got)
 	}
-	if err := Check(copyFiles(t, e).Dir); err != nil {
+	if err := files.Check(copyFiles(t, e).Dir); err != nil {
 		t.Error(err)
 	}
 }
@@ -237,7 +238,7 @@ func TestVectorManual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	examples := regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllStringSubmatch(string(manual), -1)
 	if len(examples) < 4 {
 		t.Fatalf("the manual has %d examples", len(examples))

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
 // INSERT … SELECT * has the result of the same INSERT with a list of columns, also in a trigger.
@@ -21,7 +23,7 @@ func TestCopiedVectors(t *testing.T) {
 	} {
 		for _, suffix := range []string{"", " without rowid"} {
 			for _, copying := range []string{"insert into b select id, e from a", "insert into b select * from a", "insert into go values(1)"} {
-				l, e := openAt(t, NewestVersion)
+				l, e := openAt(t, model.NewestVersion)
 				l.must(e, "create table a(id integer primary key, e "+test.from+")"+suffix, "create index ae on a(libsql_vector_idx(e))",
 					"create table b(id integer primary key, e f32_blob(2))"+suffix, "create index be on b(libsql_vector_idx(e))",
 					"create table go(x); create trigger g after insert on go begin insert into b select * from a; end",
@@ -49,7 +51,7 @@ func TestMisspelledVectorIndex(t *testing.T) {
 		"libsql_vector_idx((e))":                                                             false,
 		"k, libsql_vector_idx(e)":                                                            false,
 	} {
-		for _, version := range []uint32{3, NewestVersion} {
+		for _, version := range []uint32{3, model.NewestVersion} {
 			l, e := openAt(t, version)
 			l.must(e, "create table t(k, e f32_blob(2))")
 			if r := l.run(e, "create index i on t("+terms+")"); (r.Err == nil) != (valid || version == 3) {
@@ -66,11 +68,11 @@ func TestCopiedVectorsBeforeFail(t *testing.T) {
 		create table b(id integer primary key, e f32_blob(2)); create index be on b(libsql_vector_idx(e));
 		insert into a values(1, '[1,2,3]'); create table go(x);
 		create trigger g after insert on go begin insert into b select * from a; select raise(fail, 'stop'); end`
-	for version, want := range map[uint32]string{3: "1", NewestVersion: "0"} {
+	for version, want := range map[uint32]string{3: "1", model.NewestVersion: "0"} {
 		l, e := openAt(t, version)
 		l.must(e, schema)
 		x := l.begin(e)
-		if _, err := x.try("insert into go values(1)"); !errors.Is(err, ErrTransactionOver) {
+		if _, err := x.try("insert into go values(1)"); !errors.Is(err, model.ErrTransactionOver) {
 			x.finish()
 		}
 		l.must(e, "select 1")
@@ -86,7 +88,7 @@ func TestCopiedVectorsBeforeFail(t *testing.T) {
 // The rowid of a search is the rank if its table has none, and no column hides that of the table.
 func TestSearchedIDs(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
+	l, e := openAt(t, model.NewestVersion)
 	l.must(e, `create table k(key primary key, v) without rowid;
 		create index ki on k(libsql_vector_idx(v, 'metric=l2'));
 		insert into k values ('a', '[3]'), ('b', '[2]'), ('c', '[1]');

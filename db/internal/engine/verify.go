@@ -98,7 +98,7 @@ func (e *Engine) beginVerification(w *writer.Writer) {
 	}
 	var named *cut
 	if w.State.HasCatalog() {
-		named = e.set.beginCut(ctx, DefaultID+1, scratch)
+		named = e.set.beginCut(ctx, model.DefaultID+1, scratch)
 	}
 	h := &contentHasher{ctx: ctx, limits: e.limits, rows: &v.rows, isComplete: w.Follows(model.ScheduledVerification)}
 	e.verifications.working.Go(func() {

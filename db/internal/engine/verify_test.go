@@ -215,7 +215,7 @@ func TestCloseEndsVerifications(t *testing.T) {
 			t.Errorf("%s is not ended", id)
 		}
 	}
-	if err := <-stopped; err != nil && !errors.Is(err, ErrClosed) { // nil: it finished before Close
+	if err := <-stopped; err != nil && !errors.Is(err, model.ErrClosed) { // nil: it finished before Close
 		t.Errorf("applying ended with %v", err)
 	}
 }

@@ -18,7 +18,7 @@ import (
 
 // version returns the version for a database. Without the right one, it returns an error and the newest one, which can
 // read the database but must not execute entries.
-func (c *Config) version(x model.Execution) (Version, error) {
+func (c *Config) version(x model.Execution) (model.Version, error) {
 	newest := c.Versions[len(c.Versions)-1]
 	if x.Version == 0 {
 		return newest, nil
@@ -29,14 +29,14 @@ func (c *Config) version(x model.Execution) (Version, error) {
 	switch {
 	case x.Version > newest.Number:
 		return newest, fmt.Errorf("%w with version %d: it contains %s; %w",
-			ErrVersion, x.Version, c.versionText(), ErrUpgrade)
-	case !slices.ContainsFunc(c.Versions, func(v Version) bool { return v.Number == x.Version }):
+			model.ErrVersion, x.Version, c.versionText(), model.ErrUpgrade)
+	case !slices.ContainsFunc(c.Versions, func(v model.Version) bool { return v.Number == x.Version }):
 		return newest, fmt.Errorf("%w with version %d: it contains %s; start the previous program or a released one",
-			ErrVersion, x.Version, c.versionText())
+			model.ErrVersion, x.Version, c.versionText())
 	}
 	return newest, fmt.Errorf("%w: it computes version %d differently from the program that wrote the data; %s; "+
 		"use the platform and the modules of that program, or make a backup with it and restore that in a new cluster",
-		ErrVersion, x.Version, sqlite.DescribeBuild())
+		model.ErrVersion, x.Version, sqlite.DescribeBuild())
 }
 
 // versionText lists the versions that the program contains.
@@ -84,7 +84,7 @@ func (c *Config) newestLibrary() *sqlite.Library { return c.Versions[len(c.Versi
 func (e *Engine) Execution() uint32 { return e.State().Execution.Version }
 
 // VersionInUse returns the variant of the execution version that the cluster uses, or an error that matches ErrVersion.
-func (e *Engine) VersionInUse() (Version, error) { return e.config.version(e.State().Execution) }
+func (e *Engine) VersionInUse() (model.Version, error) { return e.config.version(e.State().Execution) }
 
 // executable returns the entries that can form a batch. Without the version in use, each entry must be checked.
 func (e *Engine) executable(entries []model.Entry) []model.Entry {
@@ -127,15 +127,15 @@ func (e *Engine) followVersion(h *txn.Hold) error {
 
 // useVersion closes all connections, and opens the database with another version. Two libraries must never have the
 // same file open, because each keeps the locks in its own memory.
-func (e *Engine) useVersion(h *txn.Hold, version Version) error {
-	return e.alone(h, ErrSwitched, func() (err error) {
+func (e *Engine) useVersion(h *txn.Hold, version model.Version) error {
+	return e.alone(h, model.ErrSwitched, func() (err error) {
 		if h.Writer() != nil {
 			// The next writer continues the write-ahead log. To move it to the database would take too long.
 			err = errors.Join(h.Writer().KeepLog(), h.CloseWriter())
 		}
 		next := *e.generation.Load()
 		if next.Version.Library != version.Library {
-			e.disk.EndScratches(ErrSwitched) // a snapshot that is being sent reads through the former library
+			e.disk.EndScratches(model.ErrSwitched) // a snapshot that is being sent reads through the former library
 		}
 		next.Version = version
 		e.generation.Store(&next)
@@ -151,7 +151,7 @@ type schemaObject struct{ kind, name, table, sql string }
 
 // CheckSchema returns an error if an execution version cannot compile a table, index, view or trigger that the version
 // in use can compile. It creates them in empty databases, because their definitions do not depend on rows.
-func (e *Engine) CheckSchema(ctx context.Context, v Version) error {
+func (e *Engine) CheckSchema(ctx context.Context, v model.Version) error {
 	objects, err := e.schemaObjects()
 	if err != nil {
 		return fmt.Errorf("reading the schema: %w", err)
@@ -174,7 +174,7 @@ func (e *Engine) CheckSchema(ctx context.Context, v Version) error {
 }
 
 // compileSchema creates and compiles objects, and returns the error of each.
-func (c *Config) compileSchema(ctx context.Context, v Version, objects []schemaObject) (failures []error, err error) {
+func (c *Config) compileSchema(ctx context.Context, v model.Version, objects []schemaObject) (failures []error, err error) {
 	conn, err := sqlite.Open(":memory:", model.Options(v, sqlite.Options{
 		Create: true, BoundedText: true, Memory: &c.Memory.Requests,
 		Configs: []sqlite.ConfigValue{{Config: sqlite.ConfigTrustedSchema, On: false}},

@@ -15,13 +15,13 @@ import (
 )
 
 // versions are the newest version and the next one. Both have the same SQLite.
-func versions() []Version {
-	return []Version{Newest(), {Number: NewestVersion + 1, Library: sqlite.Newest}}
+func versions() []model.Version {
+	return []model.Version{model.Newest(), {Number: model.NewestVersion + 1, Library: sqlite.Newest}}
 }
 
 // setExecution adds a command that changes the execution version.
 
-func (l *log) setExecution(v Version) {
+func (l *log) setExecution(v model.Version) {
 	l.t.Helper()
 	l.command(&commandpb.Command{Body: &commandpb.Command_SetExecution{SetExecution: &commandpb.SetExecution{Execution: v.Execution()}}})
 }
@@ -29,7 +29,7 @@ func (l *log) setExecution(v Version) {
 // blockedSink blocks at the first row until released.
 type blockedSink struct{ reached, release chan struct{} }
 
-func (s *blockedSink) Columns([]Column) error { return nil }
+func (s *blockedSink) Columns([]model.Column) error { return nil }
 func (s *blockedSink) Row([]byte) error {
 	select {
 	case <-s.reached:
@@ -63,7 +63,7 @@ func TestSetExecution(t *testing.T) {
 	sink := &blockedSink{make(chan struct{}), make(chan struct{})}
 	ended := make(chan error)
 	go func() {
-		_, err := e.Query(context.Background(), SessionValues{}, "select a, 'some text of a row' from t", row(), sink)
+		_, err := e.Query(context.Background(), model.SessionValues{}, "select a, 'some text of a row' from t", row(), sink)
 		ended <- err
 	}()
 	select {
@@ -71,7 +71,7 @@ func TestSetExecution(t *testing.T) {
 	case err := <-ended:
 		t.Fatal(err)
 	}
-	pin, err := e.Pin(t.Context(), SessionValues{})
+	pin, err := e.Pin(t.Context(), model.SessionValues{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,16 +92,16 @@ func TestSetExecution(t *testing.T) {
 		}
 	}
 	close(sink.release)
-	if err := <-ended; !errors.Is(err, ErrSwitched) {
+	if err := <-ended; !errors.Is(err, model.ErrSwitched) {
 		t.Errorf("a read that was running ended with %v", err)
 	}
-	if _, err := pin.Query(t.Context(), "select 1", row(), &blockedSink{}); !errors.Is(err, ErrSwitched) {
+	if _, err := pin.Query(t.Context(), "select 1", row(), &blockedSink{}); !errors.Is(err, model.ErrSwitched) {
 		t.Errorf("a transaction that was open ended with %v", err)
 	}
 	if err := pin.Close(); err != nil {
 		t.Error(err)
 	}
-	if got := e.Execution(); got != NewestVersion+1 {
+	if got := e.Execution(); got != model.NewestVersion+1 {
 		t.Errorf("the version is %d", got)
 	}
 	if err := e.Close(); err != nil {
@@ -110,8 +110,8 @@ func TestSetExecution(t *testing.T) {
 	e = openEngine(t, config)
 	l.setExecution(versions()[0])
 	l.apply(e)
-	if got := e.Execution(); got != NewestVersion || e.Settings()[SettingUpgrade] != model.UpgradeManual {
-		t.Errorf("back: the version is %d, the setting %q", got, e.Settings()[SettingUpgrade])
+	if got := e.Execution(); got != model.NewestVersion || e.Settings()[model.SettingUpgrade] != model.UpgradeManual {
+		t.Errorf("back: the version is %d, the setting %q", got, e.Settings()[model.SettingUpgrade])
 	}
 }
 
@@ -134,7 +134,7 @@ func TestSetExecutionFails(t *testing.T) {
 	if _, err := e.set.Base(); err != nil {
 		t.Fatal(err)
 	}
-	if got := e.generation.Load().Version.Number; got != NewestVersion+1 {
+	if got := e.generation.Load().Version.Number; got != model.NewestVersion+1 {
 		t.Errorf("the database is open with version %d", got)
 	}
 }
@@ -151,7 +151,7 @@ func TestExecutionMissing(t *testing.T) {
 	l.script("insert into t values (1)")
 	for range 2 {
 		results, err := e.set.Apply(l.entries[e.Applied():])
-		if !errors.Is(err, ErrVersion) || !strings.Contains(err.Error(), "it contains versions 2, 3, 4, 5 and 6; upgrade this node") || e.Applied() != 2 {
+		if !errors.Is(err, model.ErrVersion) || !strings.Contains(err.Error(), "it contains versions 2, 3, 4, 5 and 6; upgrade this node") || e.Applied() != 2 {
 			t.Fatalf("%d results, applied %d, error %v", len(results), e.Applied(), err)
 		}
 	}
@@ -168,7 +168,7 @@ func TestExecutionMissing(t *testing.T) {
 	config.Versions = nil
 	e = openEngine(t, config)
 	l.script("insert into t values (2)")
-	if _, err := e.set.Apply(l.entries[e.Applied():]); !errors.Is(err, ErrVersion) || e.Applied() != 4 {
+	if _, err := e.set.Apply(l.entries[e.Applied():]); !errors.Is(err, model.ErrVersion) || e.Applied() != 4 {
 		t.Fatalf("applied %d, error %v", e.Applied(), err)
 	}
 }
@@ -187,14 +187,14 @@ func TestExecutionTooNew(t *testing.T) {
 	e = openEngine(t, config)
 	l.add(raft.EntryNoop, nil)
 	l.script("create table t(a)")
-	if _, err := e.set.Apply(l.entries[1:]); !errors.Is(err, ErrVersion) || !strings.Contains(err.Error(), "start the previous program") || e.Applied() != 2 {
+	if _, err := e.set.Apply(l.entries[1:]); !errors.Is(err, model.ErrVersion) || !strings.Contains(err.Error(), "start the previous program") || e.Applied() != 2 {
 		t.Fatalf("applied %d, error %v", e.Applied(), err)
 	}
 	l.entries = l.entries[:2]
 	l.setExecution(versions()[1])
 	l.script("create table t(a)")
 	l.apply(e)
-	if e.Applied() != 4 || e.Execution() != NewestVersion+1 {
+	if e.Applied() != 4 || e.Execution() != model.NewestVersion+1 {
 		t.Errorf("applied %d with version %d", e.Applied(), e.Execution())
 	}
 }
@@ -205,8 +205,8 @@ func TestExecutionSkipped(t *testing.T) {
 	l := newLog(t)
 	e := openEngine(t, Config{Dir: t.TempDir(), Versions: versions()})
 	l.bootstrap(nil)
-	l.setExecution(Version{Number: NewestVersion + 2, Library: sqlite.Newest})
-	if r := l.apply(e)[1]; r.Err == nil || e.Execution() != NewestVersion {
+	l.setExecution(model.Version{Number: model.NewestVersion + 2, Library: sqlite.Newest})
+	if r := l.apply(e)[1]; r.Err == nil || e.Execution() != model.NewestVersion {
 		t.Errorf("error %v, version %d", r.Err, e.Execution())
 	}
 }
@@ -231,7 +231,7 @@ func TestCheckSchema(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	failures, err := e.config.compileSchema(t.Context(), Newest(), objects)
+	failures, err := e.config.compileSchema(t.Context(), model.Newest(), objects)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -254,10 +254,10 @@ func TestCheckSchema(t *testing.T) {
 func TestUnicodeOfCluster(t *testing.T) {
 	t.Parallel()
 	const isLetter = `select char(0x1c89) regexp '\pL'`
-	for want, variant := range model.Variants(Version{Number: NewestVersion - 1, Library: sqlite.Newest}) {
-		l, e := openAt(t, NewestVersion)
+	for want, variant := range model.Variants(model.Version{Number: model.NewestVersion - 1, Library: sqlite.Newest}) {
+		l, e := openAt(t, model.NewestVersion)
 		l.must(e, "create table t(a)")
-		for _, v := range []Version{variant, model.VariantLike(Newest(), variant)} {
+		for _, v := range []model.Version{variant, model.VariantLike(model.Newest(), variant)} {
 			l.setExecution(v)
 			l.must(e, "insert into t "+isLetter)
 			if err := e.Close(); err != nil {
@@ -274,12 +274,12 @@ func TestUnicodeOfCluster(t *testing.T) {
 // The dump of a schema with a key and an index on a shadow table loads.
 func TestShadowTableInDump(t *testing.T) {
 	t.Parallel()
-	l, e := openAt(t, NewestVersion)
-	l.session = &SessionValues{ForeignKeys: false}
+	l, e := openAt(t, model.NewestVersion)
+	l.session = &model.SessionValues{ForeignKeys: false}
 	l.must(e, `create virtual table f using fts5(a); create index i on f_content(lower(c0));
 		create table notes(doc references f_content(id) on delete cascade);
 		insert into f values ('x'); insert into notes values (1)`)
-	l.session = &SessionValues{ForeignKeys: true}
+	l.session = &model.SessionValues{ForeignKeys: true}
 	l.must(e, "delete from f")
 	if got := rowsOf(t, e, "select * from notes"); got != "" {
 		t.Errorf("the cascade has left %s", got)

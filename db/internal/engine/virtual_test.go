@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
 )
 
 // The effect of an entry on virtual tables does not depend on their state in memory. The rows are the same on a replica
@@ -43,11 +46,11 @@ func TestVirtualTablesAreThoseOfARestart(t *testing.T) {
 					closedFile(t, e)
 					e = openEngine(t, Config{Dir: e.config.Dir})
 				case "a transaction":
-					x, err := e.Begin(SessionValues{}, StepOptions{UnixNano: e.LastTime()})
+					x, err := e.Begin(model.SessionValues{}, txn.StepOptions{UnixNano: e.LastTime()})
 					if err != nil {
 						t.Fatal(err)
 					}
-					x.Kill(ErrAbandoned)
+					x.Kill(model.ErrAbandoned)
 				}
 				if r := l.run(e, entry); (r.Err != nil) != strings.Contains(entry, undo) && !strings.Contains(entry, "nonsense") {
 					t.Fatalf("%s: %q: %v", name, entry, r.Err)

@@ -30,7 +30,7 @@ func (s *Set) leave(doubt *DoubtError, cause error, needsCopy bool) bool {
 		e.needsCopy.Store(needsCopy)
 		s.beginOutage(e.id, cause)
 	}
-	return doubt.database != DefaultID
+	return doubt.database != model.DefaultID
 }
 
 // awaitedEntry is the cause of the outage of a database that was waiting when the node stopped.
@@ -49,13 +49,13 @@ func (e *OutageError) Entry() raft.Index {
 
 // Waiting returns the first skipped entry of each database that waits for a verdict. The log must keep these entries
 // and the later ones.
-func (s *Set) Waiting() (from map[DatabaseID]raft.Index) {
+func (s *Set) Waiting() (from map[model.DatabaseID]raft.Index) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.position == nil || len(s.position.Doubtful) == 0 || !s.root.config.ConfirmErrors {
 		return nil
 	}
-	from = make(map[DatabaseID]raft.Index)
+	from = make(map[model.DatabaseID]raft.Index)
 	for id, entry := range s.position.Doubtful {
 		if e := s.engine(id); e == nil || !e.needsCopy.Load() {
 			from[id] = entry
@@ -76,7 +76,7 @@ func (s *Set) CheckWaiting(barrier model.Entry) error {
 }
 
 // Missed returns the databases that end before an index, and that this node cannot take past it with its own log.
-func (s *Set) Missed(index raft.Index) (missed []DatabaseID) {
+func (s *Set) Missed(index raft.Index) (missed []model.DatabaseID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.position == nil {

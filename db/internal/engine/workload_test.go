@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -228,9 +229,9 @@ create view v0(a, b) as select a, b from ta;
 `
 
 // session are the values of some session, nil for a new one.
-func (w *workload) session() *SessionValues {
+func (w *workload) session() *model.SessionValues {
 	if n := w.IntN(4); n > 0 {
-		return &SessionValues{ForeignKeys: n > 1, Counters: sqlite.Counters{LastInsertRowID: int64(n) - 2, Changes: int64(n), TotalChanges: 100 * int64(n)}}
+		return &model.SessionValues{ForeignKeys: n > 1, Counters: sqlite.Counters{LastInsertRowID: int64(n) - 2, Changes: int64(n), TotalChanges: 100 * int64(n)}}
 	}
 	return nil
 }
@@ -256,8 +257,8 @@ create table if not exists te(id integer primary key, a, b, c, d); create table 
 // beginWorkload returns a log with the settings of all workloads.
 func beginWorkload(t testing.TB) *log {
 	l := newLog(t)
-	limits := map[string]string{SettingMaxSteps: "50000", SettingMaxRows: "500", SettingMaxValue: "2097152",
-		SettingLightSteps: "20000", SettingLightRows: "30", SettingLightBytes: "50000"}
+	limits := map[string]string{model.SettingMaxSteps: "50000", model.SettingMaxRows: "500", model.SettingMaxValue: "2097152",
+		model.SettingLightSteps: "20000", model.SettingLightRows: "30", model.SettingLightBytes: "50000"}
 	l.bootstrap(limits)
 	return l
 }
@@ -274,19 +275,19 @@ func (w *workload) log(t testing.TB, count int) *log {
 		}
 		switch kind := w.IntN(100); {
 		case i%100 == 99:
-			l.budget = UnlimitedBudget()
+			l.budget = model.UnlimitedBudget()
 			l.script(tidy)
 		case i%100 == 98:
-			l.budget = UnlimitedBudget()
+			l.budget = model.UnlimitedBudget()
 			table := w.table()
 			l.script(fmt.Sprintf("delete from %s where id not in (select id from %[1]s order by id desc limit 60)", table))
 		case i%50 == 49:
-			l.budget = UnlimitedBudget()
+			l.budget = model.UnlimitedBudget()
 			l.script(revive)
 		case kind < 2:
 			l.add(raft.EntryNoop, nil)
 		case kind < 3:
-			l.changeSettings(map[string]string{w.pick(SettingForeignKeys, SettingRecursiveTriggers): w.pick("on", "off", "")})
+			l.changeSettings(map[string]string{w.pick(model.SettingForeignKeys, model.SettingRecursiveTriggers): w.pick("on", "off", "")})
 		case kind < 4:
 			l.time -= int64(w.IntN(10)) * 1_000_000_000 // a leader whose clock was behind
 			l.script(w.statement())
@@ -328,7 +329,7 @@ func TestEqualRandom(t *testing.T) {
 	t.Logf("equal: seed=%d entries=%d failed=%d codes=%v chain=%016x content=%.16s unequal=0", *workloadSeed, len(o.results), failed, codes, o.chain.Hash, o.content)
 	heavy, distances := 0, 0
 	for i, r := range o.results {
-		if r != nil && errors.Is(r.Err, ErrHeavy) {
+		if r != nil && errors.Is(r.Err, model.ErrHeavy) {
 			heavy++
 		}
 		if r != nil && r.Err == nil && strings.Contains(l.text(i), "vector_distance") {
@@ -356,7 +357,7 @@ func TestEqualWithoutSavepoints(t *testing.T) {
 		l.session, l.budget = w.session(), w.budget()
 		switch kind := w.IntN(20); {
 		case i%50 == 49:
-			l.budget = UnlimitedBudget()
+			l.budget = model.UnlimitedBudget()
 			l.script(fmt.Sprintf("delete from %s where id not in (select id from %[1]s order by id desc limit 60)", w.table()))
 		case kind < 2:
 			l.statement("insert into au(v) values(?)", w.argument(), w.argument()) // one argument too many

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
@@ -148,9 +149,9 @@ func Ended(ctx context.Context) *Error {
 	switch cause := context.Cause(ctx); {
 	case errors.Is(cause, ErrClosing), errors.Is(cause, transport.ErrClosed): // the latter if the endpoint closed first
 		return ShuttingDown()
-	case errors.Is(cause, engine.ErrNoDatabase):
+	case errors.Is(cause, model.ErrNoDatabase):
 		return NoDatabase("%v", cause)
-	case errors.Is(cause, engine.ErrReaderTimeout):
+	case errors.Is(cause, model.ErrReaderTimeout):
 		e.Message = interruptedText + cause.Error()
 	case errors.Is(cause, context.DeadlineExceeded):
 		e.Message = interruptedText + "the deadline passed before the request was complete"

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -48,12 +48,12 @@ func TestSQLErrors(t *testing.T) {
 		offset int32
 	}{
 		{fmt.Errorf("x: %w", &sqlite.Error{Code: 19, Extended: 2067, Message: "m", Offset: 4}), sqlpb.Class_CLASS_SQL, 2067, 4},
-		{&engine.PolicyError{Feature: "attach"}, sqlpb.Class_CLASS_DENIED, codeAuth, -1},
-		{&engine.LimitError{}, sqlpb.Class_CLASS_TOO_LARGE, codeTooBig, -1},
-		{&engine.ArgumentError{Reason: "x"}, sqlpb.Class_CLASS_SQL, codeRange, -1},
-		{fmt.Errorf("x: %w", engine.ErrReaderTimeout), sqlpb.Class_CLASS_CANCELLED, codeInterrupt, -1},
-		{engine.ErrClosed, sqlpb.Class_CLASS_SHUTTING_DOWN, 0, -1},
-		{engine.ErrNotRead, sqlpb.Class_CLASS_SQL, codeError, -1},
+		{&model.PolicyError{Feature: "attach"}, sqlpb.Class_CLASS_DENIED, codeAuth, -1},
+		{&model.LimitError{}, sqlpb.Class_CLASS_TOO_LARGE, codeTooBig, -1},
+		{&model.ArgumentError{Reason: "x"}, sqlpb.Class_CLASS_SQL, codeRange, -1},
+		{fmt.Errorf("x: %w", model.ErrReaderTimeout), sqlpb.Class_CLASS_CANCELLED, codeInterrupt, -1},
+		{model.ErrClosed, sqlpb.Class_CLASS_SHUTTING_DOWN, 0, -1},
+		{model.ErrNotRead, sqlpb.Class_CLASS_SQL, codeError, -1},
 	} {
 		e := Frame(7, FromEngine(test.err)).GetError()
 		if e.Class != test.class || e.ExtendedCode != test.code || e.Offset != test.offset || e.Id != 7 {

@@ -5,13 +5,13 @@ import (
 	"math"
 	"slices"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
 
 // Vote is what a node says about its copy of one database. It is a row of the verbs chains and hashes.
 type Vote struct {
-	Database engine.DatabaseID `column:"database"`
+	Database model.DatabaseID `column:"database"`
 	// Value is the result chain or the hash of the content after the entry Index. It is empty if the node has none.
 	Index raft.Index `column:"index"`
 	Value string     `column:"value"`
@@ -26,12 +26,12 @@ type Ballot struct {
 	Node raft.ID
 	// Total is one value for all databases, or empty. Earlier releases have only that, and Votes is nil.
 	Total string
-	Votes map[engine.DatabaseID]Vote
+	Votes map[model.DatabaseID]Vote
 }
 
 // NewBallot returns the ballot of a member that votes on each database.
 func NewBallot(node raft.ID, total string, votes []Vote) Ballot {
-	b := Ballot{Node: node, Total: total, Votes: make(map[engine.DatabaseID]Vote)}
+	b := Ballot{Node: node, Total: total, Votes: make(map[model.DatabaseID]Vote)}
 	for _, v := range votes {
 		b.Votes[v.Database] = v
 	}
@@ -39,11 +39,11 @@ func NewBallot(node raft.ID, total string, votes []Vote) Ballot {
 }
 
 // AllDatabases is the subject of the Decision on the totals. It is made only if an earlier release leaves no choice.
-const AllDatabases engine.DatabaseID = math.MaxUint64
+const AllDatabases model.DatabaseID = math.MaxUint64
 
 // Decision is the result of the votes on one database.
 type Decision struct {
-	Database engine.DatabaseID
+	Database model.DatabaseID
 	// Values contains the value of each member that has one.
 	Values map[raft.ID]string
 	// Right is the value of a majority of the independent copies of voters, or empty. Sound contains its voters.
@@ -61,7 +61,7 @@ type Decision struct {
 // Decide counts the votes on each database that any ballot has, in the order of their IDs.
 func Decide(ballots []Ballot, voters []raft.ID) (decisions []Decision) {
 	ballots = slices.Clone(ballots)
-	subjects, isInferred := make(map[engine.DatabaseID]bool), make(map[raft.ID]bool)
+	subjects, isInferred := make(map[model.DatabaseID]bool), make(map[raft.ID]bool)
 	for i, b := range ballots {
 		for id := range b.Votes {
 			subjects[id] = true
@@ -81,7 +81,7 @@ func Decide(ballots []Ballot, voters []raft.ID) (decisions []Decision) {
 		for _, b := range ballots {
 			v := b.Votes[id]
 			if id == AllDatabases {
-				v = Vote{Value: b.Total, Source: b.Votes[engine.DefaultID].Source}
+				v = Vote{Value: b.Total, Source: b.Votes[model.DefaultID].Source}
 			}
 			if isInferred[b.Node] {
 				v.Source = 0
@@ -94,7 +94,7 @@ func Decide(ballots []Ballot, voters []raft.ID) (decisions []Decision) {
 }
 
 // decide counts the votes of the members on one database.
-func decide(id engine.DatabaseID, votes map[raft.ID]Vote, voters []raft.ID) Decision {
+func decide(id model.DatabaseID, votes map[raft.ID]Vote, voters []raft.ID) Decision {
 	d := Decision{Database: id, Values: make(map[raft.ID]string)}
 	holders := make(map[string][]raft.ID)
 	for _, voter := range voters {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -18,7 +18,7 @@ func parseBallots(text string) (ballots []Ballot, voters []raft.ID) {
 		word, source, isCopy := strings.Cut(word, "<")
 		var votes []Vote
 		for id, letter := range word {
-			v := Vote{Database: engine.DatabaseID(id), Value: strings.Trim(string(letter), "-!")}
+			v := Vote{Database: model.DatabaseID(id), Value: strings.Trim(string(letter), "-!")}
 			v.Unreadable = letter == '!'
 			if isCopy {
 				v.Source = raft.ID(source[0] - '0')

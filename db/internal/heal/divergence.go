@@ -13,7 +13,7 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// Replicas that have executed the same entries with the same results have the same result chains (engine.Chain). While
+// Replicas that have executed the same entries with the same results have the same result chains (model.Chain). While
 // entries are applied, each node compares the sum of its chains with those of the voters every chainInterval. It
 // compares at the index that it had applied at the previous comparison, because the others have normally applied that
 // index too. Only if the sums leave a question, it asks for the chain of each database.

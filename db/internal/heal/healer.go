@@ -15,6 +15,8 @@ import (
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/verdict"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/incident"
@@ -148,7 +150,7 @@ func (hl *Healer) healOnce(ctx context.Context, now time.Time) {
 	hl.keeper.settle(hl.replica.ApplyErr())
 	hl.publishHealings()
 	quarantined, failed := hl.databases.Quarantined(), hl.failure()
-	if errors.Is(failed, engine.ErrUpgrade) || errors.Is(failed, verdict.ErrAwaited) {
+	if errors.Is(failed, model.ErrUpgrade) || errors.Is(failed, verdict.ErrAwaited) {
 		return // a snapshot does not help
 	}
 	if failed == nil {
@@ -169,7 +171,7 @@ func (hl *Healer) healOnce(ctx context.Context, now time.Time) {
 	}
 	full, delay := hl.volume.LacksSpace(failed), healDelay
 	switch {
-	case quarantined != nil, engine.Damaged(failed), errors.Is(failed, engine.ErrVersion), errors.Is(failed, errRefuted):
+	case quarantined != nil, model.Damaged(failed), errors.Is(failed, model.ErrVersion), errors.Is(failed, errRefuted):
 		delay = 0
 	case full:
 		delay = fullDelay
@@ -209,8 +211,8 @@ func (hl *Healer) failure() error {
 // noteFailure makes the next snapshot a healing, unless this node only lacks entries, space, a version or a verdict.
 func (hl *Healer) noteFailure() {
 	switch failed := hl.failure(); {
-	case failed == nil, engine.Full(failed), hl.volume.LacksSpace(failed), errors.Is(failed, verdict.ErrAwaited):
-	case errors.Is(failed, engine.ErrVersion), errors.Is(failed, engine.ErrUpgrade), errors.Is(failed, errPaused):
+	case failed == nil, files.Full(failed), hl.volume.LacksSpace(failed), errors.Is(failed, verdict.ErrAwaited):
+	case errors.Is(failed, model.ErrVersion), errors.Is(failed, model.ErrUpgrade), errors.Is(failed, errPaused):
 	default:
 		hl.keeper.noteFault(failed)
 	}
@@ -286,7 +288,7 @@ func (hl *Healer) OfferSnapshot(peer raft.ID, index raft.Index) *fault.Error {
 	if err := hl.failure(); err != nil {
 		return fault.Busy(fmt.Sprintf("this node cannot send a snapshot: %v", err))
 	}
-	if doubt := hl.judge.DoubtIn(engine.DefaultID); doubt != nil {
+	if doubt := hl.judge.DoubtIn(model.DefaultID); doubt != nil {
 		return fault.Busy(fmt.Sprintf("this node cannot execute entry %d either", doubt.Index))
 	}
 	if !hl.requests.served.CompareAndSwap(0, uint64(peer)) {

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/datadir"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -39,10 +39,10 @@ const (
 
 // Incident is a time in which this node's copy of a database was or may have been wrong.
 type Incident struct {
-	Database engine.DatabaseID `json:"database"`
-	Name     string            `json:"name"`
-	Kind     Kind              `json:"kind"`
-	Reason   string            `json:"reason"`
+	Database model.DatabaseID `json:"database"`
+	Name     string           `json:"name"`
+	Kind     Kind             `json:"kind"`
+	Reason   string           `json:"reason"`
 	// Time is when the node has noticed it.
 	Time time.Time `json:"time"`
 	// Since is the last entry at which a consistency check has confirmed the copy, or 0. Found is the entry at which
@@ -99,14 +99,14 @@ type origin struct {
 // records is the content of historyFile.
 type records struct {
 	// Incidents has at most one open incident for each database.
-	Incidents []Incident                   `json:"incidents,omitempty"`
-	Origins   map[engine.DatabaseID]origin `json:"origins,omitempty"`
+	Incidents []Incident                  `json:"incidents,omitempty"`
+	Origins   map[model.DatabaseID]origin `json:"origins,omitempty"`
 	// stopped contains the names of the databases with Incident.Stopped, for which each request asks.
-	stopped map[engine.DatabaseID]string
+	stopped map[model.DatabaseID]string
 }
 
 // openOf returns the open incident of a database, or nil.
-func (r *records) openOf(id engine.DatabaseID) *Incident {
+func (r *records) openOf(id model.DatabaseID) *Incident {
 	for i := range r.Incidents {
 		if in := &r.Incidents[i]; in.Database == id && in.IsOpen() {
 			return in
@@ -144,7 +144,7 @@ func OpenHistory(dir *datadir.Dir, log *slog.Logger, now func() time.Time) *Hist
 }
 
 func (h *History) publish(r *records) {
-	r.stopped = make(map[engine.DatabaseID]string)
+	r.stopped = make(map[model.DatabaseID]string)
 	for _, in := range r.Incidents {
 		if in.Stopped && in.isDispute() {
 			r.stopped[in.Database] = in.Name
@@ -161,7 +161,7 @@ func (h *History) Incidents() []Incident { return h.current.Load().Incidents }
 func (h *History) change(f func(*records)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	r := &records{Incidents: slices.Clone(h.Incidents()), Origins: make(map[engine.DatabaseID]origin)}
+	r := &records{Incidents: slices.Clone(h.Incidents()), Origins: make(map[model.DatabaseID]origin)}
 	maps.Copy(r.Origins, h.current.Load().Origins)
 	f(r)
 	excess := len(r.Incidents) - maxIncidents
@@ -238,7 +238,7 @@ func (h *History) open(incidents ...Incident) (isNew bool) {
 }
 
 // confirm records that a majority agrees with the content of some databases at an index, or only with their results.
-func (h *History) confirm(right []engine.DatabaseID, at raft.Index, onlyResults bool) {
+func (h *History) confirm(right []model.DatabaseID, at raft.Index, onlyResults bool) {
 	if onlyResults && !h.disputesResults() {
 		return
 	}
@@ -264,15 +264,15 @@ func (h *History) disputesResults() bool {
 	return slices.ContainsFunc(h.Incidents(), func(in Incident) bool { return in.isDispute() && in.Results })
 }
 
-func (h *History) originOf(id engine.DatabaseID) origin { return h.current.Load().Origins[id] }
+func (h *History) originOf(id model.DatabaseID) origin { return h.current.Load().Origins[id] }
 
 // hadCopyAt reports whether the present file of a database is the one that the node had when it applied an entry.
-func (h *History) hadCopyAt(id engine.DatabaseID, at raft.Index) bool {
+func (h *History) hadCopyAt(id model.DatabaseID, at raft.Index) bool {
 	return h.originOf(id).Received < at
 }
 
 // SourceAt returns Vote.Source for the file that a database had when the node applied an entry.
-func (h *History) SourceAt(id engine.DatabaseID, at raft.Index) raft.ID {
+func (h *History) SourceAt(id model.DatabaseID, at raft.Index) raft.ID {
 	o := h.originOf(id)
 	if o.Received < at {
 		return o.Source

@@ -12,6 +12,8 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/engine/verdict"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
@@ -53,7 +55,7 @@ type Judge struct {
 
 	mu sync.Mutex
 	// inquiries contains the newest one of each database.
-	inquiries map[engine.DatabaseID]inquiry
+	inquiries map[model.DatabaseID]inquiry
 }
 
 // inquiry is what a node has learned about an entry.
@@ -69,7 +71,7 @@ type inquiry struct {
 
 // NewJudge returns a Judge. It starts no goroutine.
 func NewJudge(c JudgeConfig) *Judge {
-	return &Judge{JudgeConfig: c, inquiries: make(map[engine.DatabaseID]inquiry)}
+	return &Judge{JudgeConfig: c, inquiries: make(map[model.DatabaseID]inquiry)}
 }
 
 // Resolve returns nil if the applier can continue after a doubt, with the entry's result or without its database.
@@ -77,7 +79,7 @@ func (j *Judge) Resolve(ctx context.Context, doubt *engine.DoubtError) error {
 	if doubt.Case == nil {
 		return j.confirm(ctx, doubt)
 	}
-	if err := j.decide(ctx, doubt); doubt.Case.Database == engine.DefaultID {
+	if err := j.decide(ctx, doubt); doubt.Case.Database == model.DefaultID {
 		return err
 	}
 	return nil
@@ -190,7 +192,7 @@ func (j *Judge) inquiryOf(c *verdict.Case) inquiry {
 func (j *Judge) witnesses(entry raft.Index, newest raft.Configuration) []raft.ID {
 	applied := j.Databases.Default().State()
 	return slices.DeleteFunc(slices.Clone(newest.Members()), func(id raft.ID) bool {
-		votedSince := func(m engine.Member) bool { return m.ID == id && m.Voted >= entry }
+		votedSince := func(m system.Member) bool { return m.ID == id && m.Voted >= entry }
 		return !newest.Voter(id) && !applied.Base.Configuration.Voter(id) && !slices.ContainsFunc(applied.Members, votedSince)
 	})
 }
@@ -206,7 +208,7 @@ func (j *Judge) withExecutors(donors []raft.ID) []raft.ID {
 }
 
 // DoubtIn returns the doubt that keeps a database from continuing, or nil.
-func (j *Judge) DoubtIn(id engine.DatabaseID) *engine.DoubtError {
+func (j *Judge) DoubtIn(id model.DatabaseID) *engine.DoubtError {
 	for _, doubt := range j.Databases.Doubts() {
 		if doubt.Case.Database == id {
 			return doubt

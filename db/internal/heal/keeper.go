@@ -69,7 +69,7 @@ func NewKeeper(c KeeperConfig) *Keeper {
 }
 
 // nameOf returns the name of a database, or "" if it does not exist.
-func (k *Keeper) nameOf(id engine.DatabaseID) string {
+func (k *Keeper) nameOf(id model.DatabaseID) string {
 	return k.Databases.Default().State().Databases().ByID[id].Name
 }
 
@@ -84,18 +84,18 @@ func (k *Keeper) inAll(in Incident) (all []Incident) {
 
 // noteFault opens an incident for a fault that makes this node need a snapshot, unless it has one.
 func (k *Keeper) noteFault(fault error) {
-	in := Incident{Name: engine.DefaultDatabase, Kind: Damaged, Reason: fault.Error(), Found: k.Databases.Applied()}
+	in := Incident{Name: model.DefaultDatabase, Kind: Damaged, Reason: fault.Error(), Found: k.Databases.Applied()}
 	switch q, isStored := errors.AsType[datadir.Quarantine](fault); {
 	case !isStored:
 		k.History.open(in)
-	case !q.Dropped && k.Trusts(engine.DefaultID): // the file does not tell which database differs
+	case !q.Dropped && k.Trusts(model.DefaultID): // the file does not tell which database differs
 		in.Kind = Diverged
 		k.History.open(k.inAll(in)...)
 	}
 }
 
 // Trusts implements files.Keeper.
-func (k *Keeper) Trusts(id engine.DatabaseID) bool {
+func (k *Keeper) Trusts(id model.DatabaseID) bool {
 	in := k.History.current.Load().openOf(id)
 	return in == nil || in.Kind == Disputed
 }
@@ -134,14 +134,14 @@ func (k *Keeper) Replacing(rp files.Replacement) {
 
 // keep keeps the files that are in question, and all that the healing of default takes with it. It returns their paths
 // in the data directory. A failure does not prevent the healing.
-func (k *Keeper) keep(rp files.Replacement) map[engine.DatabaseID]string {
+func (k *Keeper) keep(rp files.Replacement) map[model.DatabaseID]string {
 	if q, _ := errors.AsType[datadir.Quarantine](k.Databases.Quarantined()); q.Dropped {
 		return nil
 	}
-	r, old, kept := k.History.current.Load(), maps.Clone(rp.Old), make(map[engine.DatabaseID]string)
+	r, old, kept := k.History.current.Load(), maps.Clone(rp.Old), make(map[model.DatabaseID]string)
 	var bytes int64
 	for id, g := range old {
-		if g.Size() == 0 || r.openOf(id) == nil && (rp.Cause != files.BySnapshot || k.Trusts(engine.DefaultID)) {
+		if g.Size() == 0 || r.openOf(id) == nil && (rp.Cause != files.BySnapshot || k.Trusts(model.DefaultID)) {
 			delete(old, id)
 		} else {
 			bytes += g.Size()
@@ -191,7 +191,7 @@ func (k *Keeper) settle(applyErr error) {
 func (k *Keeper) forgetDropped() {
 	applied := k.Databases.Applied()
 	k.History.change(func(r *records) {
-		maps.DeleteFunc(r.Origins, func(id engine.DatabaseID, _ origin) bool {
+		maps.DeleteFunc(r.Origins, func(id model.DatabaseID, _ origin) bool {
 			return raft.Index(id) <= applied && k.nameOf(id) == ""
 		})
 	})
@@ -261,7 +261,7 @@ func (k *Keeper) LackOfRoom() error {
 }
 
 // Obstacle returns why the last attempt to repair a damaged database has failed, or nil.
-func (k *Keeper) Obstacle(id engine.DatabaseID) error {
+func (k *Keeper) Obstacle(id model.DatabaseID) error {
 	stored, _ := k.obstacles.Load(id)
 	err, _ := stored.(error)
 	return err

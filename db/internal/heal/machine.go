@@ -15,7 +15,7 @@ import (
 // Machine returns a state machine that applies entries with m, and calls resolve for a doubtful error. If that returns
 // nil, it continues. waiting is engine.Set.Waiting.
 func Machine(
-	m raft.Snapshotter, resolve func(*engine.DoubtError) error, waiting func() map[engine.DatabaseID]raft.Index,
+	m raft.Snapshotter, resolve func(*engine.DoubtError) error, waiting func() map[model.DatabaseID]raft.Index,
 ) raft.Snapshotter {
 	return judgedMachine{m, resolve, waiting}
 }
@@ -23,7 +23,7 @@ func Machine(
 type judgedMachine struct {
 	raft.Snapshotter
 	resolve func(*engine.DoubtError) error
-	waiting func() map[engine.DatabaseID]raft.Index
+	waiting func() map[model.DatabaseID]raft.Index
 }
 
 // Apply implements raft.Machine.
@@ -58,7 +58,7 @@ func (m judgedMachine) Durable() (raft.Base, error) {
 	// A repair that ends meanwhile may not be synced, and a wait that begins meanwhile may be.
 	before := m.waiting()
 	base, err := m.Snapshotter.Durable()
-	for _, waiting := range []map[engine.DatabaseID]raft.Index{before, m.waiting()} {
+	for _, waiting := range []map[model.DatabaseID]raft.Index{before, m.waiting()} {
 		for _, first := range waiting {
 			base.Applied.Index = min(base.Applied.Index, first-1)
 		}

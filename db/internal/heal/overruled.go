@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/engine/verdict"
 	"github.com/rsqld/rsqld/db/internal/task"
@@ -22,7 +22,7 @@ import (
 
 // Overruling is a committed verdict on an entry of an earlier term.
 type Overruling struct {
-	Database engine.DatabaseID `json:"database"`
+	Database model.DatabaseID `json:"database"`
 	// Entry and Term identify the entry that has failed.
 	Entry   raft.Index `json:"entry"`
 	Term    raft.Term  `json:"term"`
@@ -64,7 +64,7 @@ func (m *watchedMachine) examine(entry raft.Entry) {
 		m.keeper.Log.Info("cannot read the entry of a verdict", "node", m.keeper.Self, "index", index, "err", err)
 	case failed[0].ID.Term != entry.ID.Term:
 		m.keeper.History.overrule(Overruling{
-			Database: engine.DatabaseID(c.Database), Entry: index, Term: failed[0].ID.Term, Verdict: entry.ID.Index,
+			Database: model.DatabaseID(c.Database), Entry: index, Term: failed[0].ID.Term, Verdict: entry.ID.Index,
 		})
 	}
 }
@@ -93,7 +93,7 @@ func (hl *Healer) learnOverrulings(ctx context.Context) {
 }
 
 // noteOverruled opens an incident for each of some files that has the success of an overruled entry.
-func (k *Keeper) noteOverruled(old map[engine.DatabaseID]files.Generation) {
+func (k *Keeper) noteOverruled(old map[model.DatabaseID]files.Generation) {
 	r := k.History.current.Load()
 	for _, in := range r.Incidents {
 		o := in.Overruling

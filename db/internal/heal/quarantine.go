@@ -13,6 +13,7 @@ import (
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -68,7 +69,7 @@ func (qt *Quarantine) Restore() {
 		qt.deleteQuarantineFile()
 		return
 	}
-	qt.databases.Quarantine(engine.Chain{}, q)
+	qt.databases.Quarantine(model.Chain{}, q)
 	keys := []any{"node", qt.self.Node, "err", q}
 	if q.Unread != nil {
 		keys = append(keys, "hint", "the node requests a snapshot from the voters; "+
@@ -82,7 +83,7 @@ func hexChain(hash uint64) string { return fmt.Sprintf("%016x", hash) }
 
 // enter is quarantine without the update of the node's fitness. It returns false if a snapshot has replaced
 // the database in which the chain was found, or the generation that q names.
-func (qt *Quarantine) enter(found engine.Chain, q datadir.Quarantine) bool {
+func (qt *Quarantine) enter(found model.Chain, q datadir.Quarantine) bool {
 	qt.noted.mu.Lock()
 	defer qt.noted.mu.Unlock()
 	if !q.About(qt.databases.Generation()) {

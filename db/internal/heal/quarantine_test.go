@@ -13,6 +13,7 @@ import (
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -107,7 +108,7 @@ func TestDroppedRowsAreRecalled(t *testing.T) {
 func TestQuarantineOfAReplacedDatabase(t *testing.T) {
 	qt := noteNode(t, t.TempDir())
 	apply(t, qt, empty(1), empty(2))
-	for _, found := range []engine.Chain{{Index: 2, Hash: qt.databases.Chain().Hash + 1}, {Index: 3, Hash: 1}} {
+	for _, found := range []model.Chain{{Index: 2, Hash: qt.databases.Chain().Hash + 1}, {Index: 3, Hash: 1}} {
 		if qt.enter(found, datadir.Quarantine{Index: found.Index}) || qt.databases.Quarantined() != nil || qt.hasNote(t) {
 			t.Errorf("quarantined for %+v, the chain is %+v", found, qt.databases.Chain())
 		}

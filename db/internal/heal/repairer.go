@@ -12,6 +12,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/verdict"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/rows"
@@ -48,8 +49,8 @@ type RepairerConfig struct {
 type Repairer struct {
 	RepairerConfig
 	// attempts contains the databases that are damaged, and copied when each one was last replaced by a copy.
-	attempts map[engine.DatabaseID]attempt
-	copied   map[engine.DatabaseID]time.Time
+	attempts map[model.DatabaseID]attempt
+	copied   map[model.DatabaseID]time.Time
 }
 
 // attempt is when a database is tried again, and the delay before that.
@@ -62,7 +63,7 @@ type attempt struct {
 
 // NewRepairer returns a Repairer. It starts no goroutine.
 func NewRepairer(c RepairerConfig) *Repairer {
-	return &Repairer{RepairerConfig: c, copied: make(map[engine.DatabaseID]time.Time)}
+	return &Repairer{RepairerConfig: c, copied: make(map[model.DatabaseID]time.Time)}
 }
 
 // Run repairs databases until the node closes.
@@ -82,7 +83,7 @@ func (rp *Repairer) Run(ctx context.Context) {
 
 func (rp *Repairer) repairAll(ctx context.Context) {
 	before := rp.attempts
-	rp.attempts = make(map[engine.DatabaseID]attempt)
+	rp.attempts = make(map[model.DatabaseID]attempt)
 	for _, d := range rp.Databases.DamagedDatabases() {
 		a, members := before[d.ID], rp.Replica.Status().ConfigurationIndex
 		if outage := rp.Databases.Outage(d.ID); outage != nil && !outage.WasTried() || a.members != members {
@@ -106,7 +107,7 @@ func (rp *Repairer) repairAll(ctx context.Context) {
 }
 
 // repair tries the log of this node, and then a copy from each voter.
-func (rp *Repairer) repair(ctx context.Context, d engine.Database) error {
+func (rp *Repairer) repair(ctx context.Context, d model.Database) error {
 	configuration := rp.Replica.Status().Configuration
 	donors := slices.DeleteFunc(slices.Clone(configuration.Voters), func(id raft.ID) bool { return id == rp.Self })
 	isAlone := len(donors) == 0 && configuration.Voter(rp.Self)
@@ -127,7 +128,7 @@ func (rp *Repairer) repair(ctx context.Context, d engine.Database) error {
 	} else if time.Since(rp.copied[d.ID]) < relapseTime && rp.dismiss(ctx, d.ID) {
 		return nil
 	}
-	errs, isLost := []error{own}, hasOutage && engine.Damaged(own) && len(configuration.Voters) > 0
+	errs, isLost := []error{own}, hasOutage && model.Damaged(own) && len(configuration.Voters) > 0
 	for _, donor := range rp.Judge.withExecutors(donors) {
 		err := rp.copyFrom(ctx, donor, d.ID)
 		if err == nil {
@@ -142,7 +143,7 @@ func (rp *Repairer) repair(ctx context.Context, d engine.Database) error {
 	}
 	if hasOutage {
 		rp.Databases.SetLost(outage, isLost)
-		if outage.Entry() != 0 && !isLost && engine.Damaged(own) && rp.Replica.Status().Role == raft.Leader {
+		if outage.Entry() != 0 && !isLost && model.Damaged(own) && rp.Replica.Status().Role == raft.Leader {
 			rp.Judge.handOver(ctx, 0) // only a leader that has tried the entry can judge it
 		}
 	} else if rp.dismiss(ctx, d.ID) {
@@ -152,7 +153,7 @@ func (rp *Repairer) repair(ctx context.Context, d engine.Database) error {
 }
 
 // replay repairs a database from the log, and has each entry judged that fails meanwhile.
-func (rp *Repairer) replay(ctx context.Context, id engine.DatabaseID, isAlone bool) error {
+func (rp *Repairer) replay(ctx context.Context, id model.DatabaseID, isAlone bool) error {
 	for doubt := rp.Judge.DoubtIn(id); ; {
 		if doubt != nil {
 			if err := rp.Judge.decide(ctx, doubt); err != nil {
@@ -167,7 +168,7 @@ func (rp *Repairer) replay(ctx context.Context, id engine.DatabaseID, isAlone bo
 }
 
 // dismiss forgets the damage that a read has found if the file is intact, and reports whether the database has none now.
-func (rp *Repairer) dismiss(ctx context.Context, id engine.DatabaseID) bool {
+func (rp *Repairer) dismiss(ctx context.Context, id model.DatabaseID) bool {
 	if e, err := rp.Databases.Engine(id); err == nil { // otherwise it has an outage, or was dropped
 		e.DismissDamage(ctx)
 	}
@@ -175,7 +176,7 @@ func (rp *Repairer) dismiss(ctx context.Context, id engine.DatabaseID) bool {
 }
 
 // copyFrom replaces a database by the copy of a peer, and executes the entries that followed it.
-func (rp *Repairer) copyFrom(ctx context.Context, donor raft.ID, id engine.DatabaseID) (err error) {
+func (rp *Repairer) copyFrom(ctx context.Context, donor raft.ID, id model.DatabaseID) (err error) {
 	if !rp.Endpoint.Connected(donor) {
 		return errors.New("it is not connected")
 	}
@@ -222,7 +223,7 @@ type copyTransfer struct {
 	missing int64
 }
 
-func (t *copyTransfer) run(ctx context.Context, cl *cluster.Cluster, donor raft.ID, id engine.DatabaseID) error {
+func (t *copyTransfer) run(ctx context.Context, cl *cluster.Cluster, donor raft.ID, id model.DatabaseID) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	silence := time.AfterFunc(copySilence, func() { cancel(errors.New("it sends nothing")) })
@@ -267,7 +268,7 @@ func (t *copyTransfer) add(columns []string, row []any) error {
 
 // CopyOf returns the copy of a named database for a peer, as of an index or a later one. The error has the code SQLITE_CORRUPT
 // if this node has no intact file either. The caller must close the image.
-func (hl *Healer) CopyOf(ctx context.Context, id engine.DatabaseID, index raft.Index) (*snapshot.Image, *fault.Error) {
+func (hl *Healer) CopyOf(ctx context.Context, id model.DatabaseID, index raft.Index) (*snapshot.Image, *fault.Error) {
 	bounded, cancel := context.WithTimeout(ctx, snapshotWait)
 	defer cancel()
 	if err := hl.replica.WaitApplied(bounded, index); err != nil {
@@ -275,7 +276,7 @@ func (hl *Healer) CopyOf(ctx context.Context, id engine.DatabaseID, index raft.I
 	}
 	image, err := hl.databases.CopyOf(ctx, id)
 	switch {
-	case engine.Damaged(err):
+	case model.Damaged(err):
 		return nil, fault.Corrupt(err)
 	case err != nil:
 		return nil, fault.Busy(err.Error())

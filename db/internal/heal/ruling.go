@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/datadir"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -33,7 +33,7 @@ func (hl *Healer) Obey(ctx context.Context, at raft.Index, voters []raft.ID, dec
 func (hl *Healer) obey(ctx context.Context, r ruling) {
 	hl.keeper.judging.RLock()
 	defer hl.keeper.judging.RUnlock()
-	var right []engine.DatabaseID
+	var right []model.DatabaseID
 	var wrong []Decision
 	for _, d := range r.decisions {
 		mine := d.Values[hl.self.Node]
@@ -94,14 +94,14 @@ func (hl *Healer) condemn(ctx context.Context, r ruling, d Decision) {
 	}
 	found, isKept := hl.databases.ChainAt(r.at) // it shows whether a snapshot is being installed
 	if !isKept {
-		found = engine.Chain{}
+		found = model.Chain{}
 	}
 	history, in := hl.keeper.History, hl.incident(r, d, Diverged, q.Error())
 	switch {
-	case d.Database != engine.DefaultID && d.Database != AllDatabases:
+	case d.Database != model.DefaultID && d.Database != AllDatabases:
 		hl.condemnNamed(ctx, in)
 		return
-	case !history.hadCopyAt(engine.DefaultID, r.at), hl.databases.Quarantined() != nil:
+	case !history.hadCopyAt(model.DefaultID, r.at), hl.databases.Quarantined() != nil:
 		return
 	case d.Database == AllDatabases:
 		history.open(hl.keeper.inAll(in)...)
@@ -150,7 +150,7 @@ const disputeRemedy = "start all voters; if that does not decide it, compare a `
 	"node, `rsqld demote` those with wrong rows, and promote them again when they have healed"
 
 // Refusal returns the error for requests to a database whose results differ without a possible majority, or nil.
-func (h *History) Refusal(id engine.DatabaseID) error {
+func (h *History) Refusal(id model.DatabaseID) error {
 	if name, isStopped := h.current.Load().stopped[id]; isStopped {
 		return fmt.Errorf("writes to the database %q have different results on the nodes, "+
 			"and it is unknown which node is right: `rsqld status` names the remedy", name)

@@ -3,7 +3,7 @@ package heal
 import (
 	"fmt"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/rows"
 )
 
@@ -23,7 +23,7 @@ type missedRow struct {
 	Text string `column:"code"`
 }
 
-func missedIn(id engine.DatabaseID) missedRow { return missedRow{fmt.Sprint("missed in ", uint64(id))} }
+func missedIn(id model.DatabaseID) missedRow { return missedRow{fmt.Sprint("missed in ", uint64(id))} }
 
 // Table returns the rows of the statement.
 func (s Statement) Table() *rows.Table {

@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/snapshot"
@@ -44,7 +45,7 @@ func (hl *Healer) ReceiveSnapshot(from raft.ID, encoded *peerpb.SnapshotManifest
 		return nil, fmt.Errorf("node %d has not requested a snapshot from node %d, which is not the leader", hl.self.Node, from)
 	}
 	if _, exists := hl.versions.Number(encoded.Execution); !exists {
-		return nil, fmt.Errorf("%w with version %d", engine.ErrVersion, encoded.Execution)
+		return nil, fmt.Errorf("%w with version %d", model.ErrVersion, encoded.Execution)
 	}
 	manifest, err := decodeManifest(encoded)
 	if err != nil {
@@ -82,7 +83,7 @@ type sink struct {
 // from an earlier transfer and from its database. If the database cannot be read, which may be the reason for the snapshot,
 // the peer sends all chunks.
 func (s *sink) Prepare(ctx context.Context) error {
-	if failed := s.healer.replica.ApplyErr(); engine.Full(failed) {
+	if failed := s.healer.replica.ApplyErr(); files.Full(failed) {
 		s.resume = s.healer.databases.Suspend(errAwaitsSnapshot)
 	}
 	s.healer.noteFailure() // before rows may be dropped

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/survey"
 )
 
@@ -32,7 +33,7 @@ func (j *Judge) describe(doubt *engine.DoubtError) control.Warning {
 		silent = append(silent, cmp.Or(member.Name, fmt.Sprint(id)))
 	}
 	giveUp, replace := "`rsqld remove` it", "drop the database and restore its backup"
-	if doubt.Case.Database == engine.DefaultID || j.Replica.ApplyErr() != nil { // no such command would be applied
+	if doubt.Case.Database == model.DefaultID || j.Replica.ApplyErr() != nil { // no such command would be applied
 		giveUp, replace = "stop the nodes and run `rsqld recover`", "restore a backup in a new cluster"
 	}
 	switch {

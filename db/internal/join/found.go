@@ -9,7 +9,7 @@ import (
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/datadir"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
 )
@@ -76,7 +76,7 @@ func (j *Joiner) foundIdentity(cluster identity.Cluster) (*identity.Identity, er
 	if err := authority.Keys().Save(j.dir.File("tls")); err != nil {
 		return nil, fmt.Errorf("saving the authority's key: %w", err)
 	}
-	credential, err := authority.NewUserCredential(engine.FirstAdmin, bootstrapIndex)
+	credential, err := authority.NewUserCredential(system.FirstAdmin, bootstrapIndex)
 	if err != nil {
 		return nil, fmt.Errorf("creating the administrator's credential: %w", err)
 	}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
@@ -125,7 +125,7 @@ func (j *Joiner) joinCluster(ctx context.Context) error {
 	}
 	answer, err := j.requestJoin(ctx, token, request)
 	if err != nil {
-		if errors.Is(err, engine.ErrMemberRemoved) {
+		if errors.Is(err, model.ErrMemberRemoved) {
 			// The node that was admitted with this key was removed. The next attempt creates a new key for a new node.
 			err = errors.Join(err, os.Remove(j.dir.File(datadir.JoiningKey)))
 		}
@@ -194,7 +194,7 @@ func (j *Joiner) requestJoin(ctx context.Context, token identity.Token, request 
 			failed = err
 		case answer.Error == "":
 			return answer, nil
-		case !j.learner && errors.Is(refusal(answer), engine.ErrTokenLearner):
+		case !j.learner && errors.Is(refusal(answer), model.ErrTokenLearner):
 			j.learner = true
 			continue
 		case !answer.Retry:
@@ -222,7 +222,7 @@ func (j *Joiner) requestJoin(ctx context.Context, token identity.Token, request 
 // refusal returns the error of an answer. Version 1 of the join protocol has only texts, so those that a joining node
 // acts on are recognized here. They are results of entries, and cannot change.
 func refusal(answer *joinpb.JoinAnswer) error {
-	for _, known := range []error{engine.ErrMemberRemoved, engine.ErrTokenLearner} {
+	for _, known := range []error{model.ErrMemberRemoved, model.ErrTokenLearner} {
 		if before, is := strings.CutSuffix(answer.Error, known.Error()); is {
 			return fmt.Errorf("%s%w", before, known)
 		}

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/transport/wire/joinpb"
 )
 
@@ -14,7 +14,7 @@ func TestRefusalOfRemovedNode(t *testing.T) {
 		"this node was removed from the cluster: delete its data directory and join as a new node": true,
 		"the name is empty": false,
 	} {
-		if err := refusal(&joinpb.JoinAnswer{Error: text}); errors.Is(err, engine.ErrMemberRemoved) != removed || err.Error() != text {
+		if err := refusal(&joinpb.JoinAnswer{Error: text}); errors.Is(err, model.ErrMemberRemoved) != removed || err.Error() != text {
 			t.Errorf("%q becomes %#v", text, err)
 		}
 	}

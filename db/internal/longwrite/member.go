@@ -9,7 +9,7 @@ import (
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/rehearsal"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/share"
@@ -72,7 +72,7 @@ func (co *Coordinator) start(ctx context.Context, id string, whole Part) (*rehea
 	if err := replica.WaitApplied(ctx, whole.After); err != nil {
 		return nil, err
 	}
-	e, err := co.config.Databases.Load(engine.DatabaseID(c.Database))
+	e, err := co.config.Databases.Load(model.DatabaseID(c.Database))
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/rehearsal"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
@@ -71,7 +71,7 @@ func (t *tally) refusal() *fault.Error {
 			harm = fault.Denied("the write has changed nothing, because the nodes %d and %d have different "+
 				"results for it: `rsqld verify` finds and heals a wrong copy", t.leader, id)
 		case r.Filled:
-			harm = fault.FromEngine(engine.ErrTrialSpace)
+			harm = fault.FromEngine(files.ErrTrialSpace)
 			harm.Message = fmt.Sprintf("%snode %d: %s", fault.FullText, id, r.Failure)
 		case r.Failure != "":
 			failures = append(failures, fmt.Sprintf("node %d: %s", id, r.Failure))

@@ -14,7 +14,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/join"
 	"github.com/rsqld/rsqld/db/internal/store"
@@ -160,7 +160,7 @@ func (mg *Manager) checkProof(request *joinpb.JoinRequest, exporter, key []byte)
 	copy(id[:], request.TokenId) // with another length the proof fails
 	token, known := mg.engine.Token(id)
 	if !known || !identity.VerifyProof(token.Key, request, exporter) {
-		return engine.ErrTokenUnknown
+		return model.ErrTokenUnknown
 	}
 	// A node that was admitted but did not receive the answer repeats its request. The token may have expired in the
 	// meantime.

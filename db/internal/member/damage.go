@@ -8,7 +8,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -55,15 +55,15 @@ func (mg *Manager) avoidDamage(ctx context.Context) {
 func (mg *Manager) ownDamage() int { return mg.countDamage(mg.databases.DamagedDatabases()) }
 
 // countDamage counts the databases that do not wait for a verdict here. Another leader would only delay that.
-func (mg *Manager) countDamage(damaged []engine.Database) int {
+func (mg *Manager) countDamage(damaged []model.Database) int {
 	waiting := mg.databases.Waiting()
-	return len(slices.DeleteFunc(damaged, func(d engine.Database) bool { return waiting[d.ID] != 0 }))
+	return len(slices.DeleteFunc(damaged, func(d model.Database) bool { return waiting[d.ID] != 0 }))
 }
 
 // hasAtMostDamaged reports whether a peer answers that it has no more than a number of damaged databases.
 func (mg *Manager) hasAtMostDamaged(ctx context.Context, peer raft.ID, most int) bool {
 	facts, failed := cluster.Query[control.StatusValue](ctx, mg.cluster, peer, "status")
-	var damaged []engine.Database
+	var damaged []model.Database
 	if i := slices.IndexFunc(facts, func(f control.StatusValue) bool { return f.Key == "damaged" }); i >= 0 {
 		for name := range strings.FieldsSeq(facts[i].Value) {
 			d, _ := mg.databases.Lookup(name) // an unknown one counts too

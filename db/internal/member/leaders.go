@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/task"
@@ -56,7 +56,7 @@ func (mg *Manager) LeadersWarning() string {
 		return ""
 	}
 	return fmt.Sprintf("%s contains nodes that cannot lead (%s): correct it with `rsqld set %[1]s=NAME,NAME`",
-		engine.SettingLeaders, strings.Join(ignored, ", "))
+		model.SettingLeaders, strings.Join(ignored, ", "))
 }
 
 // placeLeader transfers the leadership of this node if a preferred one should have it. It reports whether the next call is due soon.
@@ -155,7 +155,7 @@ func (mg *Manager) TransferTarget(ctx context.Context, requested raft.ID) (raft.
 	case !r.prefers(self, to):
 		return to, nil
 	case requested == 0:
-		return 0, fault.Protocol("%s prefers %s to all other available voters: "+advice, engine.SettingLeaders, mg.cluster.MemberName(self))
+		return 0, fault.Protocol("%s prefers %s to all other available voters: "+advice, model.SettingLeaders, mg.cluster.MemberName(self))
 	}
-	return 0, fault.Protocol("%s prefers %s to %s: "+advice, engine.SettingLeaders, mg.cluster.MemberName(self), mg.cluster.MemberName(to))
+	return 0, fault.Protocol("%s prefers %s to %s: "+advice, model.SettingLeaders, mg.cluster.MemberName(self), mg.cluster.MemberName(to))
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/incident"
 	"github.com/rsqld/rsqld/db/internal/task"
@@ -49,7 +49,7 @@ func (mg *Manager) dismiss(ctx context.Context, status *raft.Status) (raft.ID, *
 		isBack := func(p cluster.Member) bool {
 			return p.Precedes(m) && mg.isConnected(p.ID) && mg.probes.answerAt(m) == p.ID
 		}
-		hasVoted := func(row engine.Member) bool { return row.ID == m.ID && row.Voted != 0 }
+		hasVoted := func(row system.Member) bool { return row.ID == m.ID && row.Voted != 0 }
 		if !status.Configuration.Learner(m.ID) || slices.ContainsFunc(mg.engine.Members(), hasVoted) ||
 			!slices.ContainsFunc(members, isBack) {
 			continue

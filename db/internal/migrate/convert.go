@@ -12,7 +12,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/datadir"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -187,7 +187,7 @@ func (n *Node) writeCredential(staging *datadir.Dir) (string, error) {
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) || n.Authority == nil || n.alone() {
 		return "", nil
 	}
-	credential, err := n.Authority.NewUserCredential(engine.FirstAdmin, n.Last.Index)
+	credential, err := n.Authority.NewUserCredential(system.FirstAdmin, n.Last.Index)
 	if err != nil {
 		return "", err
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
@@ -128,11 +128,11 @@ func isResult(err error) bool {
 // entry calls body in a transaction, which is rolled back if body fails or leaves a foreign key violated.
 func (x *executor) entry(s *state, seed uint64, body func() error) error {
 	x.state, x.changesSchema = s, false
-	x.meter = meter{maxSteps: s.limit(engine.SettingMaxSteps), maxRows: s.limit(engine.SettingMaxRows)}
-	x.conn.Limit(sqlite.LimitLength, int(s.limit(engine.SettingMaxValue)))
-	x.conn.Limit(sqlite.LimitVariableNumber, int(s.limit(engine.SettingMaxParameters)))
+	x.meter = meter{maxSteps: s.limit(model.SettingMaxSteps), maxRows: s.limit(model.SettingMaxRows)}
+	x.conn.Limit(sqlite.LimitLength, int(s.limit(model.SettingMaxValue)))
+	x.conn.Limit(sqlite.LimitVariableNumber, int(s.limit(model.SettingMaxParameters)))
 	begin := fmt.Sprintf("PRAGMA foreign_keys=%s; PRAGMA recursive_triggers=%s; BEGIN",
-		s.setting(engine.SettingForeignKeys), s.setting(engine.SettingRecursiveTriggers))
+		s.setting(model.SettingForeignKeys), s.setting(model.SettingRecursiveTriggers))
 	if err := x.conn.Exec(begin); err != nil {
 		return fmt.Errorf("beginning a transaction: %w", err)
 	}
@@ -204,10 +204,10 @@ func (x *executor) step(step *commandpb.Step, args *arguments) error {
 
 // statement executes the first statement of sql and returns its length.
 func (x *executor) statement(sql string, args *arguments) (length int, err error) {
-	if int64(len(strings.TrimSuffix(sql, ";"))) > x.state.limit(engine.SettingMaxStatement) || strings.Contains(sql, "\x00") {
+	if int64(len(strings.TrimSuffix(sql, ";"))) > x.state.limit(model.SettingMaxStatement) || strings.Contains(sql, "\x00") {
 		return 0, errRefused
 	}
-	x.policy = policy{foreignKeys: x.state.setting(engine.SettingForeignKeys) == "on"}
+	x.policy = policy{foreignKeys: x.state.setting(model.SettingForeignKeys) == "on"}
 	defer func() { x.changesSchema = x.changesSchema || x.policy.changesSchema }()
 	stmt, rest, err := x.conn.Prepare(sql)
 	if err != nil || stmt == nil {

@@ -11,7 +11,8 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -56,10 +57,10 @@ const epochRow = "cluster.epoch"
 
 // defaults contains all settings of the first release.
 var defaults = map[string]string{
-	engine.SettingForeignKeys: "on", engine.SettingRecursiveTriggers: "off",
-	engine.SettingMaxRows: "10000000", engine.SettingMaxSteps: "150000000", engine.SettingMaxValue: "30000000",
-	engine.SettingMaxStatement: "33554432", engine.SettingMaxParameters: "32766",
-	engine.SettingTargetVoters: "0", engine.SettingReplaceAfter: "10m",
+	model.SettingForeignKeys: "on", model.SettingRecursiveTriggers: "off",
+	model.SettingMaxRows: "10000000", model.SettingMaxSteps: "150000000", model.SettingMaxValue: "30000000",
+	model.SettingMaxStatement: "33554432", model.SettingMaxParameters: "32766",
+	model.SettingTargetVoters: "0", model.SettingReplaceAfter: "10m",
 }
 
 func newState() *state {
@@ -76,7 +77,7 @@ func (s *state) load(conn *sqlite.Conn) error {
 			} else {
 				s.settings[name] = value
 			}
-			return engine.CheckSettings(s.settings)
+			return model.CheckSettings(s.settings)
 		}),
 		query(conn, "SELECT id, name, address, learner, public_key, removed FROM _rsqld_members", func(row *sqlite.Stmt) error {
 			s.members[raft.ID(row.ColumnInt64(0))] = &member{&commandpb.Member{Name: row.ColumnText(1), Address: row.ColumnText(2),
@@ -106,10 +107,10 @@ func (s *state) loadMeta(row *sqlite.Stmt) (err error) {
 }
 
 // currentMembers returns the members that were not removed, sorted by ID.
-func (s *state) currentMembers() (list []engine.Member) {
+func (s *state) currentMembers() (list []system.Member) {
 	for _, id := range slices.Sorted(maps.Keys(s.members)) {
 		if m := s.members[id]; !m.removed {
-			list = append(list, engine.Member{ID: id, Name: nameOf(id, m.Name), Address: m.Address, Learner: m.Learner, PublicKey: m.PublicKey})
+			list = append(list, system.Member{ID: id, Name: nameOf(id, m.Name), Address: m.Address, Learner: m.Learner, PublicKey: m.PublicKey})
 		}
 	}
 	return list
@@ -166,7 +167,7 @@ func (s *state) changeSettings(values map[string]string) bool {
 			return false
 		}
 	}
-	if engine.CheckSettings(values) != nil {
+	if model.CheckSettings(values) != nil {
 		return false
 	}
 	maps.Copy(s.settings, values)

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/datadir"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
@@ -35,7 +35,7 @@ type Node struct {
 	HardState  raft.HardState
 	// Configuration is the newest one, committed or not. Members are those as of Applied.
 	Configuration raft.ConfigurationAt
-	Members       []engine.Member
+	Members       []system.Member
 	// Authority signs certificates. It is nil unless the node has its key.
 	Authority *identity.Authority
 	// Quarantined is the reason why the database may differ from those of the other nodes, or nil.
@@ -53,7 +53,7 @@ type Node struct {
 }
 
 // Survey reads a directory that the caller has locked. It completes a migration that was interrupted after its marker, and
-// changes nothing else. The error is ErrCurrent if there is nothing to convert, and an *engine.FormatError if the database has
+// changes nothing else. The error is ErrCurrent if there is nothing to convert, and an *system.FormatError if the database has
 // an unknown format.
 func Survey(d *datadir.Dir) (*Node, error) {
 	if err := resume(d); err != nil {
@@ -119,7 +119,7 @@ func (n *Node) readDatabase() (err error) {
 	}
 	defer func() { err = errors.Join(err, conn.Close()) }()
 	format, err := queryInt(conn, "SELECT format FROM _rsqld_meta")
-	isCurrent := format == engine.FormatVersion || format == engine.CatalogFormat
+	isCurrent := format == system.FormatVersion || format == system.CatalogFormat
 	n.foreign = err == nil && !isCurrent
 	switch {
 	case err != nil:
@@ -127,7 +127,7 @@ func (n *Node) readDatabase() (err error) {
 	case isCurrent:
 		return ErrCurrent
 	case format != oldFormat:
-		return &engine.FormatError{Format: format}
+		return &system.FormatError{Format: format}
 	}
 	if err := n.state.load(conn); err != nil {
 		return fmt.Errorf("reading the internal tables of %s: %w", n.database, err)

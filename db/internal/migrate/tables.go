@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -49,7 +50,7 @@ func newCluster(dir string, s *state, id *identity.Identity) (file string, err e
 	data, err := command.Encode(&commandpb.Command{Version: command.FirstVersion, Time: s.time, Body: &commandpb.Command_Bootstrap{
 		Bootstrap: &commandpb.Bootstrap{
 			Cluster: s.cluster[:], Settings: s.settings, Member: &commandpb.Member{Id: 1, PublicKey: id.PublicKey()},
-			Authority: &commandpb.Authority{Number: identity.Number(id.CA), Certificate: id.CA.Raw}, Execution: engine.Newest().Execution(),
+			Authority: &commandpb.Authority{Number: identity.Number(id.CA), Certificate: id.CA.Raw}, Execution: model.Newest().Execution(),
 		}}})
 	if err != nil {
 		return "", err
@@ -58,7 +59,7 @@ func newCluster(dir string, s *state, id *identity.Identity) (file string, err e
 	if err != nil {
 		return "", err
 	}
-	return databaseFile(dir, e.Generation()), results[0].(*engine.Result).Err
+	return databaseFile(dir, e.Generation()), results[0].(*model.Result).Err
 }
 
 // replaceTables replaces the old internal tables by those of the template, and stores the state in them.

@@ -5,18 +5,18 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/metric"
 )
 
 // MaxBytes returns the maximum size that applies to a database, or 0 if it has none.
-func (rp *Reporter) MaxBytes(d engine.Database) int64 {
+func (rp *Reporter) MaxBytes(d model.Database) int64 {
 	return cmp.Or(d.MaxBytes, rp.engine.DatabaseMaxBytes())
 }
 
 // Bytes returns the size of a database that its limit applies to. For one that cannot be read, it returns the size of its files.
-func (rp *Reporter) Bytes(id engine.DatabaseID) int64 {
+func (rp *Reporter) Bytes(id model.DatabaseID) int64 {
 	bytes, err := rp.databases.LimitedSize(id)
 	if err != nil { // reads of the database report the cause
 		return rp.databases.SizeOf(id)
@@ -68,7 +68,7 @@ func (rp *Reporter) loadMetrics() []metric.Family {
 	reads := counter("rsqld_database_reads_total", "Reads that this node has executed in these databases.")
 	writes := counter("rsqld_database_writes_total", "Writes that this node has executed in these databases as the leader.")
 	work, all := rp.stores.Work(), slices.Clone(rp.databases.Databases())
-	slices.SortStableFunc(all, func(a, b engine.Database) int { return cmp.Compare(work[b.ID].Time, work[a.ID].Time) })
+	slices.SortStableFunc(all, func(a, b model.Database) int { return cmp.Compare(work[b.ID].Time, work[a.ID].Time) })
 	for _, d := range all[:min(len(all), busiest)] {
 		w, labels := work[d.ID], []string{d.Name}
 		seconds.Values = append(seconds.Values, metric.Value{Labels: labels, Number: w.Time.Seconds()})

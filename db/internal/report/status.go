@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
@@ -51,7 +51,7 @@ func (rp *Reporter) Status() Status {
 
 // isSuccessor reports whether a removed member had the address of this node.
 func (rp *Reporter) isSuccessor() bool {
-	return slices.ContainsFunc(rp.engine.State().Removed, func(m engine.Member) bool { return m.Address == rp.address })
+	return slices.ContainsFunc(rp.engine.State().Removed, func(m system.Member) bool { return m.Address == rp.address })
 }
 
 // CheckReady returns an error unless this node has applied the recently committed entries, its log and its disk have space, its

@@ -7,6 +7,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/access"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/spelling"
 	"github.com/rsqld/rsqld/db/internal/store"
@@ -16,13 +17,13 @@ import (
 
 // binding is the database of a session. It never changes: after a drop, a new database with the same name is another one.
 type binding struct {
-	database engine.Database
+	database model.Database
 	engine   *engine.Engine
 	store    *store.Store
 }
 
 // Database returns the database of the session, as it was when the session began.
-func (b *binding) Database() engine.Database { return b.database }
+func (b *binding) Database() model.Database { return b.database }
 
 // Engine returns the engine of the session's database.
 func (b *binding) Engine() *engine.Engine { return b.engine }
@@ -33,11 +34,11 @@ func (b *binding) Store() *store.Store { return b.store }
 // bind selects the database of a new session. A bound user does not learn whether another database exists.
 func (sv *Server) bind(ctx context.Context, account *access.Account, hello *sqlpb.Hello) (binding, *fault.Error) {
 	bound := sv.access.Bound(account)
-	name := cmp.Or(hello.Database, bound, engine.DefaultDatabase)
+	name := cmp.Or(hello.Database, bound, model.DefaultDatabase)
 	if bound != "" && name != bound {
 		return binding{}, fault.Forbidden("access denied for %s: the user may use only the database %q", account.Shown(), bound)
 	}
-	if bound == "" && name != engine.DefaultDatabase && hello.DatabaseId == nil {
+	if bound == "" && name != model.DefaultDatabase && hello.DatabaseId == nil {
 		sv.Refresh(ctx) // the credential of a bound user exists only together with its database
 	}
 	d, found, failed := sv.lookUp(ctx, name, hello.DatabaseId)
@@ -68,7 +69,7 @@ func (sv *Server) Refresh(ctx context.Context) {
 }
 
 // Find returns the database with a name. Its error may name other databases, so it is not for bound users.
-func (sv *Server) Find(ctx context.Context, name string) (engine.Database, *fault.Error) {
+func (sv *Server) Find(ctx context.Context, name string) (model.Database, *fault.Error) {
 	d, found, failed := sv.lookUp(ctx, name, nil)
 	if failed == nil && !found {
 		failed = sv.unknownError(name)
@@ -78,9 +79,9 @@ func (sv *Server) Find(ctx context.Context, name string) (engine.Database, *faul
 
 // lookUp returns the database with a name, and with an id unless that is nil. This node may not have applied its creation yet, so
 // it catches up with the leader before it reports that there is none.
-func (sv *Server) lookUp(ctx context.Context, name string, id *uint64) (_ engine.Database, found bool, _ *fault.Error) {
-	if err := engine.CheckDatabaseName(name); err != nil {
-		return engine.Database{}, false, nil
+func (sv *Server) lookUp(ctx context.Context, name string, id *uint64) (_ model.Database, found bool, _ *fault.Error) {
+	if err := model.CheckDatabaseName(name); err != nil {
+		return model.Database{}, false, nil
 	}
 	for caughtUp := false; ; caughtUp = true {
 		if d, exists := sv.databases.Lookup(name); exists && (id == nil || *id == uint64(d.ID)) {
@@ -91,7 +92,7 @@ func (sv *Server) lookUp(ctx context.Context, name string, id *uint64) (_ engine
 			failed = sv.cluster.AtLeader(ctx, func(raft.ID, raft.Term) *fault.Error { return sv.progress.CatchUpBriefly(ctx) })
 		}
 		if failed != nil || caughtUp {
-			return engine.Database{}, false, failed
+			return model.Database{}, false, failed
 		}
 	}
 }

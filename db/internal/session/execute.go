@@ -8,7 +8,8 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/read"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/metric"
@@ -28,8 +29,8 @@ func (s *Session) execute(ctx context.Context, x *sqlpb.Execute, job jobKind) *s
 		e.owner, x.Seq, x.Repeated = keySessionID(s.Account.Name, x.Key), 1, true
 	}
 	if job != noJob {
-		e.job = &engine.Job{Unlimited: s.Role() >= identity.RoleAdmin}
-		ctx = engine.WithJob(ctx, e.job)
+		e.job = &model.Job{Unlimited: s.Role() >= identity.RoleAdmin}
+		ctx = model.WithJob(ctx, e.job)
 		s.migrates.Store(true)
 	}
 	if job == checkJob {
@@ -66,7 +67,7 @@ type execution struct {
 	owner [16]byte
 	out   Output
 	// job is set for a change of the schema or a check, and once a script has been tried.
-	job *engine.Job
+	job *model.Job
 	// scans reports that a statement of the next entry reads a whole table.
 	scans bool
 	// single reports that the request consists of one statement.
@@ -74,9 +75,9 @@ type execution struct {
 	// reads reports that a statement before the first write reads the database.
 	reads bool
 	// values are the session values after the statements executed so far, or nil if they equal those of the request.
-	values *engine.SessionValues
+	values *model.SessionValues
 	// pin is the snapshot that all reads of an atomic request share, or nil before the first read.
-	pin *engine.Pin
+	pin *read.Pin
 	// hash is the result of digest, or 0 before the first call. A script with many writes needs it for each write.
 	hash uint64
 	// isFresh reports that this node has the data that the level requires.
@@ -232,7 +233,7 @@ func (e *execution) runAsLeader(ctx context.Context, term raft.Term, write bool,
 		switch {
 		case err != nil:
 			return fault.FromEngine(err)
-		case result != nil && !(e.hasKey() && engine.Abandoned(result.Err)): // then the error is again that of preparing the text
+		case result != nil && !(e.hasKey() && model.Abandoned(result.Err)): // then the error is again that of preparing the text
 			e.values = nil
 			return e.answer(result)
 		}
@@ -293,7 +294,7 @@ func (e *execution) classify(ctx context.Context) (write bool, failed *fault.Err
 	e.values, e.reads = nil, false
 	all := e.statements()
 	for all.next(ctx) {
-		if all.piece.Class == engine.Write {
+		if all.piece.Class == model.Write {
 			e.single = all.alone()
 			return true, nil
 		}
@@ -367,7 +368,7 @@ func (e *execution) compile(ctx context.Context) *fault.Error {
 	all := e.statements()
 	for all.next(ctx) {
 		if all.piece.Vacuum {
-			return prepareError(ctx, all.index(), all.text, engine.ErrVacuum)
+			return prepareError(ctx, all.index(), all.text, model.ErrVacuum)
 		}
 		if all.piece.ChangesSchema {
 			break
@@ -391,7 +392,7 @@ func (e *execution) runStatement(ctx context.Context, term raft.Term, all *state
 		return prepareError(ctx, all.index(), piece.SQL, err)
 	}
 	var failed *fault.Error
-	if piece.Class == engine.Read {
+	if piece.Class == model.Read {
 		failed = e.read(ctx, piece, row)
 	} else if failed = e.mayWrite(); failed == nil && piece.Vacuum {
 		failed = e.vacuum(ctx, term)

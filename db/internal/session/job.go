@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/policy"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -112,7 +112,7 @@ func (s *Session) IsConfined() bool {
 // not confined.
 func (e *execution) adviseLongJobs(err error) error {
 	s := e.session
-	isLate := errors.Is(err, engine.ErrReaderTimeout)
+	isLate := errors.Is(err, model.ErrReaderTimeout)
 	if !isLate || s.Role() < identity.RoleAdmin || !s.IsConfined() || kindOf(e.request.Statements) == noJob {
 		return err
 	}

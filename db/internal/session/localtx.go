@@ -3,7 +3,8 @@ package session
 import (
 	"context"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/raft"
@@ -30,7 +31,7 @@ func (t *localTx) rollback(ctx context.Context, _ *sqlpb.Rollback) (raft.Index, 
 }
 
 func (t *localTx) prepare(ctx context.Context, id uint64, text string) *sqlpb.ServerFrame {
-	var first *engine.Piece
+	var first *model.Piece
 	checked, failed := t.tx.Prepare(ctx, func(in store.Preparer) (failed *fault.Error) {
 		first, failed = checkText(ctx, in, text)
 		return failed
@@ -83,14 +84,14 @@ func acceptsProvisional(level sqlpb.Level) bool {
 // txSink sends the results of a localTx as frames. It implements store.Sink.
 type txSink struct{ e *execution }
 
-func (s txSink) SetValues(values *engine.SessionValues) { s.e.values = values }
+func (s txSink) SetValues(values *model.SessionValues) { s.e.values = values }
 
 func (s txSink) Next() *fault.Error { return s.e.sendPending() }
 
 func (s txSink) Done(done *sqlpb.Done) *fault.Error { return s.e.finish(done) }
 
 // Rows ends with ctx only for a read, because the rows of a write cannot be left out.
-func (s txSink) Rows(ctx context.Context, r engine.StepResult, progress func()) *fault.Error {
+func (s txSink) Rows(ctx context.Context, r txn.StepResult, progress func()) *fault.Error {
 	out := &s.e.out
 	err := out.Columns(r.Columns)
 	if err == nil {

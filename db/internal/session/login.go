@@ -9,7 +9,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/access"
 	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -164,7 +164,7 @@ func (s *Session) auditLogin(why error) {
 // MonitorUsers ends the sessions of accounts that lose their rights, as soon as this node has applied the entry that
 // revokes them, or when they expire.
 func (sv *Server) MonitorUsers(ctx context.Context) {
-	var judged *engine.Users
+	var judged *system.Users
 	expires := int64(0)
 	sv.cluster.Poll(ctx, func() bool {
 		users, now := sv.databases.Default().Users(), sv.clock.Now().UnixNano()

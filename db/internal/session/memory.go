@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/pipe"
 	"github.com/rsqld/rsqld/db/sqltext"
@@ -74,7 +74,7 @@ func (sv *Server) reserveResults(ctx context.Context, script *commandpb.Script) 
 }
 
 // returnedBytes returns the size of the rows that an entry has returned.
-func returnedBytes(result *engine.Result) (bytes int) {
+func returnedBytes(result *model.Result) (bytes int) {
 	for _, statement := range result.Statements {
 		bytes += len(statement.Rows)
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire"
@@ -16,7 +16,7 @@ const (
 	// rowsFrameBytes is the size at which a frame of rows is sent.
 	rowsFrameBytes = 64 << 10
 	// maxRowBytes is the maximum size of a packed row.
-	maxRowBytes = engine.MaxRowBytes
+	maxRowBytes = model.MaxRowBytes
 	// stallGrace is how long a client may leave the rows of an ended read unread. After that its session is closed,
 	// because the read occupies one of the shared readers and holds a snapshot, which prevents checkpoints of SQLite's
 	// WAL.
@@ -32,7 +32,7 @@ const (
 	stalledCode = 2
 )
 
-// Output converts the results of statements to frames. It implements engine.Sink.
+// Output converts the results of statements to frames. It implements read.Sink.
 type Output struct {
 	session *Session
 	request uint64
@@ -57,8 +57,8 @@ func (s *Session) NewOutput(request uint64, bounded bool) *Output {
 	return &Output{session: s, request: request, bounded: bounded}
 }
 
-// Columns implements engine.Sink.
-func (o *Output) Columns(columns []engine.Column) error {
+// Columns implements read.Sink.
+func (o *Output) Columns(columns []model.Column) error {
 	size := 0
 	for _, c := range columns {
 		size += len(c.Name) + len(c.DeclaredType) + columnOverhead
@@ -74,7 +74,7 @@ func (o *Output) Columns(columns []engine.Column) error {
 	return o.Send(&sqlpb.ServerFrame{Frame: new(columnsMessage).set(o.request, columns)}, false)
 }
 
-// Row implements engine.Sink. row is packed and valid until Row returns.
+// Row implements read.Sink. row is packed and valid until Row returns.
 func (o *Output) Row(row []byte) error {
 	if len(row) > maxRowBytes {
 		o.Err = fault.TooLarge("a row of %d bytes exceeds the maximum of %d (limit max_row): select its values in parts with substr()", len(row), maxRowBytes)
@@ -113,7 +113,7 @@ func (o *Output) Add(row []byte) error {
 
 // SendColumns begins a result whose columns have only names.
 func (o *Output) SendColumns(names ...string) error {
-	columns := make([]engine.Column, len(names))
+	columns := make([]model.Column, len(names))
 	for i, name := range names {
 		columns[i].Name = name
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/raft"
@@ -23,7 +23,7 @@ func (s *Session) Prepare(ctx context.Context, id uint64, text string) *sqlpb.Se
 
 // prepareOutside is prepare without the changes of a transaction.
 func (s *Session) prepareOutside(ctx context.Context, id uint64, text string) *sqlpb.ServerFrame {
-	answer := func(first *engine.Piece, failed *fault.Error) *sqlpb.ServerFrame {
+	answer := func(first *model.Piece, failed *fault.Error) *sqlpb.ServerFrame {
 		return s.Answer(id)(description(first), failed)
 	}
 	first, failed := checkText(ctx, s.engine, text)
@@ -62,13 +62,13 @@ func (s *Session) prepareOutside(ctx context.Context, id uint64, text string) *s
 
 // checkText returns the first statement of a text, or nil if the text has none. It returns an error if a statement
 // cannot be prepared. It does not check statements after the first write.
-func checkText(ctx context.Context, in store.Preparer, text string) (first *engine.Piece, failed *fault.Error) {
+func checkText(ctx context.Context, in store.Preparer, text string) (first *model.Piece, failed *fault.Error) {
 	all := statements{in: in, texts: []*sqlpb.Statement{{Sql: text}}}
 	for all.next(ctx) {
 		if first == nil {
 			first = new(all.piece)
 		}
-		if all.piece.Class == engine.Write {
+		if all.piece.Class == model.Write {
 			break
 		}
 	}
@@ -79,7 +79,7 @@ func checkText(ctx context.Context, in store.Preparer, text string) (first *engi
 }
 
 // description returns the class, parameters and columns of a statement, which may be nil.
-func description(p *engine.Piece) *Table {
+func description(p *model.Piece) *Table {
 	t := &Table{Columns: []string{"kind", "name", "type"}}
 	if p == nil {
 		return t

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/raft"
@@ -36,12 +36,12 @@ func (s *Session) quick(x *sqlpb.Execute) []*sqlpb.ServerFrame {
 	}
 	statement := x.Statements[0]
 	piece, rest, err := s.engine.NextNow(statement.Sql)
-	if err != nil || rest != "" || piece.Class != engine.Read || piece.SetsSession() || !s.noteQuick(statement.Sql) {
+	if err != nil || rest != "" || piece.Class != model.Read || piece.SetsSession() || !s.noteQuick(statement.Sql) {
 		return nil
 	}
 	began := time.Now()
 	answer, values := &quickAnswer{request: x.Id}, s.engine.DecodeSessionValues(x.SessionValues)
-	args := engine.NewArguments(statement)
+	args := model.NewArguments(statement)
 	row, err := args.Take(piece.Parameters, true)
 	if err != nil {
 		return nil
@@ -77,7 +77,7 @@ func (s *Session) quickHere(x *sqlpb.Execute) (answer []*sqlpb.ServerFrame) {
 	return s.quick(x)
 }
 
-// quickAnswer is the answer to a read. It implements engine.Sink. It contains its frames, so that most answers need only one
+// quickAnswer is the answer to a read. It implements read.Sink. It contains its frames, so that most answers need only one
 // allocation for them.
 type quickAnswer struct {
 	request uint64
@@ -100,13 +100,13 @@ func (a *quickAnswer) add() *sqlpb.ServerFrame {
 	return frame
 }
 
-// Columns implements engine.Sink.
-func (a *quickAnswer) Columns(columns []engine.Column) error {
+// Columns implements read.Sink.
+func (a *quickAnswer) Columns(columns []model.Column) error {
 	a.add().Frame = a.columns.set(a.request, columns)
 	return nil
 }
 
-// Row implements engine.Sink.
+// Row implements read.Sink.
 func (a *quickAnswer) Row(packed []byte) error {
 	a.rows.Packed = append(a.rows.Packed, packed...)
 	a.rows.Count++
@@ -135,7 +135,7 @@ type columnsMessage struct {
 	message sqlpb.Columns
 }
 
-func (m *columnsMessage) set(request uint64, columns []engine.Column) *sqlpb.ServerFrame_Columns {
+func (m *columnsMessage) set(request uint64, columns []model.Column) *sqlpb.ServerFrame_Columns {
 	memory := make([]sqlpb.Column, len(columns))
 	m.message.Id, m.message.Columns, m.frame.Columns = request, make([]*sqlpb.Column, len(columns)), &m.message
 	for i, c := range columns {

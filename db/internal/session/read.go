@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/read"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/usage"
@@ -73,7 +74,7 @@ func (e *execution) meetsLongEntry(ctx context.Context) bool {
 }
 
 // read executes a read statement on this node.
-func (e *execution) read(ctx context.Context, piece engine.Piece, args []byte) *fault.Error {
+func (e *execution) read(ctx context.Context, piece model.Piece, args []byte) *fault.Error {
 	if err := e.sendPending(); err != nil {
 		return err
 	}
@@ -95,9 +96,9 @@ func (e *execution) read(ctx context.Context, piece engine.Piece, args []byte) *
 		return e.readOn(ctx, e.pin, sql, args)
 	}
 	defer e.out.begin(ctx, e.readLimit())()
-	return e.runQuery(ctx, func() (engine.QueryDone, error) {
+	return e.runQuery(ctx, func() (read.QueryDone, error) {
 		if e.level == sqlpb.Level_LEVEL_LINEARIZABLE { // other short reads have tried Session.quick
-			if done, err := e.session.engine.Quick(values, sql, args, &e.out); !errors.Is(err, engine.ErrLingers) {
+			if done, err := e.session.engine.Quick(values, sql, args, &e.out); !errors.Is(err, read.ErrLingers) {
 				return done, err
 			}
 		}
@@ -106,16 +107,16 @@ func (e *execution) read(ctx context.Context, piece engine.Piece, args []byte) *
 }
 
 // readOn executes a read statement on a snapshot.
-func (e *execution) readOn(ctx context.Context, pin *engine.Pin, sql string, args []byte) *fault.Error {
+func (e *execution) readOn(ctx context.Context, pin *read.Pin, sql string, args []byte) *fault.Error {
 	if err := e.sendPending(); err != nil {
 		return err
 	}
 	defer e.out.begin(ctx, e.readLimit())()
-	return e.runQuery(ctx, func() (engine.QueryDone, error) { return pin.Query(ctx, sql, args, &e.out) })
+	return e.runQuery(ctx, func() (read.QueryDone, error) { return pin.Query(ctx, sql, args, &e.out) })
 }
 
 // runQuery executes a read and sends its result.
-func (e *execution) runQuery(ctx context.Context, query func() (engine.QueryDone, error)) *fault.Error {
+func (e *execution) runQuery(ctx context.Context, query func() (read.QueryDone, error)) *fault.Error {
 	done, err := query()
 	e.steps += done.Steps
 	usage.AddScanned(ctx, done.Scanned)
@@ -123,9 +124,9 @@ func (e *execution) runQuery(ctx context.Context, query func() (engine.QueryDone
 		switch {
 		case e.out.Err != nil:
 			return e.out.Err
-		case errors.Is(err, engine.ErrTransactionOver), errors.Is(err, engine.ErrPinTimeout):
+		case errors.Is(err, model.ErrTransactionOver), errors.Is(err, read.ErrPinTimeout):
 			return store.RolledBackError(err)
-		case ctx.Err() != nil && !errors.Is(err, engine.ErrReaderTimeout):
+		case ctx.Err() != nil && !errors.Is(err, model.ErrReaderTimeout):
 			return fault.EndedIn(ctx, err)
 		}
 		return fault.FromEngine(e.adviseLongJobs(err))

@@ -4,7 +4,8 @@ import (
 	"context"
 	"strings"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/read"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/raft"
@@ -14,7 +15,7 @@ import (
 // readOnlyTx is a transaction that reads one snapshot of this node.
 type readOnlyTx struct {
 	session    *Session
-	pin        *engine.Pin
+	pin        *read.Pin
 	savepoints savepointNames
 }
 
@@ -39,9 +40,9 @@ func (t *readOnlyTx) commit(context.Context, *sqlpb.Commit) (raft.Index, *fault.
 }
 
 // Next implements store.Preparer. It also accepts savepoint statements, which a reader of the engine refuses.
-func (t *readOnlyTx) Next(ctx context.Context, text string) (engine.Piece, string, error) {
+func (t *readOnlyTx) Next(ctx context.Context, text string) (model.Piece, string, error) {
 	if _, rest, is := sqltext.ParseSavepoint(text); is {
-		return engine.Piece{SQL: strings.TrimSuffix(text, rest), Class: engine.Read}, sqltext.Skip(rest), nil
+		return model.Piece{SQL: strings.TrimSuffix(text, rest), Class: model.Read}, sqltext.Skip(rest), nil
 	}
 	return t.session.engine.Next(ctx, text)
 }
@@ -61,7 +62,7 @@ func (t *readOnlyTx) run(ctx context.Context, e *execution) *fault.Error {
 }
 
 func (t *readOnlyTx) runStatement(ctx context.Context, e *execution, all *statements) *fault.Error {
-	if all.piece.Class == engine.Write {
+	if all.piece.Class == model.Write {
 		if refused := t.session.MayWrite(); refused != nil && refused.Retry == sqlpb.Retry_RETRY_SAME {
 			return refused // only this learner has made the transaction read-only
 		}
@@ -87,7 +88,7 @@ func (t *readOnlyTx) runStatement(ctx context.Context, e *execution, all *statem
 }
 
 // takePin takes a snapshot of the entries that this node has applied. The caller releases it with closePin.
-func (b *binding) takePin(ctx context.Context, values engine.SessionValues) (*engine.Pin, *fault.Error) {
+func (b *binding) takePin(ctx context.Context, values model.SessionValues) (*read.Pin, *fault.Error) {
 	pin, err := b.engine.Pin(ctx, values)
 	switch {
 	case err == nil:
@@ -99,7 +100,7 @@ func (b *binding) takePin(ctx context.Context, values engine.SessionValues) (*en
 }
 
 // closePin releases a snapshot. pin may be nil.
-func (sv *Server) closePin(pin *engine.Pin) {
+func (sv *Server) closePin(pin *read.Pin) {
 	if pin == nil {
 		return
 	}

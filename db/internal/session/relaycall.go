@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/internal/usage"
@@ -152,7 +152,7 @@ func (c *relayCall) cancel(ctx context.Context) {
 		c.grace.Reset(stallGrace)
 	}
 	c.mu.Unlock()
-	if why := context.Cause(ctx); errors.Is(why, context.DeadlineExceeded) || errors.Is(why, engine.ErrNoDatabase) {
+	if why := context.Cause(ctx); errors.Is(why, context.DeadlineExceeded) || errors.Is(why, model.ErrNoDatabase) {
 		return
 	}
 	// The Cancel contains the id of the request, so the leader ignores it after the end of the request.

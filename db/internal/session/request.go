@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -160,7 +160,7 @@ func (r *request) answer(s *Session) *sqlpb.ServerFrame {
 		}
 	}
 	if r.kind == measure.TransactionRequest { // after a statement, the client still has to roll back
-		s.endTransaction(engine.ErrNoDatabase)
+		s.endTransaction(model.ErrNoDatabase)
 	}
 	if r.rollsBack {
 		return s.doneTransaction(r.id, s.server.replica.Applied())

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/sqltext"
@@ -27,13 +27,13 @@ type statements struct {
 	of *execution
 
 	// piece is the current statement. text is the part of its text that begins with it, and rest the part after it.
-	piece      engine.Piece
+	piece      model.Piece
 	text, rest string
 	// failed is the error that ended the iteration, or nil.
 	failed *fault.Error
 
 	begun   int // number of texts that were reached
-	args    engine.Arguments
+	args    model.Arguments
 	hasArgs bool // args belongs to the current text
 }
 
@@ -58,9 +58,9 @@ func (s *statements) next(ctx context.Context) bool {
 			return false
 		}
 		if s.piece.Optional && s.of != nil && s.of.onlyReads() {
-			s.piece.Class = engine.Read
+			s.piece.Class = model.Read
 		}
-		if s.piece.Class != engine.Empty {
+		if s.piece.Class != model.Empty {
 			return true
 		}
 	}
@@ -77,7 +77,7 @@ func (s *statements) alone() bool {
 // arguments returns the packed arguments of the current statement. It must be called once for each statement, or never.
 func (s *statements) arguments() ([]byte, error) {
 	if !s.hasArgs {
-		s.args, s.hasArgs = engine.NewArguments(s.texts[s.index()]), true
+		s.args, s.hasArgs = model.NewArguments(s.texts[s.index()]), true
 	}
 	return s.args.Take(s.piece.Parameters, s.rest == "")
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -18,18 +18,18 @@ import (
 // splitter prepares texts whose statements end with a semicolon. It refuses the statement "bad", and gives "?" a parameter.
 type splitter struct{ prepared []string }
 
-func (p *splitter) Next(_ context.Context, text string) (engine.Piece, string, error) {
+func (p *splitter) Next(_ context.Context, text string) (model.Piece, string, error) {
 	sql, rest, _ := strings.Cut(text, ";")
 	p.prepared = append(p.prepared, sql)
 	switch sql {
 	case "":
-		return engine.Piece{Class: engine.Empty}, rest, nil
+		return model.Piece{Class: model.Empty}, rest, nil
 	case "bad":
-		return engine.Piece{}, "", errors.New("syntax error")
+		return model.Piece{}, "", errors.New("syntax error")
 	case "?":
-		return engine.Piece{Class: engine.Read, SQL: sql, Parameters: []string{""}}, rest, nil
+		return model.Piece{Class: model.Read, SQL: sql, Parameters: []string{""}}, rest, nil
 	}
-	return engine.Piece{Class: engine.Read, SQL: sql}, rest, nil
+	return model.Piece{Class: model.Read, SQL: sql}, rest, nil
 }
 
 func statementsOf(in store.Preparer, texts ...string) statements {

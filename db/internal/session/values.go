@@ -1,7 +1,7 @@
 package session
 
 import (
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -15,7 +15,7 @@ func (e *execution) setValues(changed *sqlpb.SessionValues) {
 }
 
 // sessionValues returns the session values for the next statement.
-func (e *execution) sessionValues() engine.SessionValues {
+func (e *execution) sessionValues() model.SessionValues {
 	if e.values != nil {
 		return *e.values
 	}
@@ -23,7 +23,7 @@ func (e *execution) sessionValues() engine.SessionValues {
 }
 
 // updateValues updates the session values after a statement outside of a transaction.
-func (e *execution) updateValues(p engine.Piece) {
+func (e *execution) updateValues(p model.Piece) {
 	if p.SetsSession() {
 		values := e.sessionValues().After(p)
 		e.values = &values
@@ -31,7 +31,7 @@ func (e *execution) updateValues(p engine.Piece) {
 }
 
 // endDeferral tells the client that a transaction with these values has taken its PRAGMA defer_foreign_keys.
-func (e *execution) endDeferral(v engine.SessionValues) {
+func (e *execution) endDeferral(v model.SessionValues) {
 	if v.DeferForeignKeys {
 		v.DeferForeignKeys = false
 		e.values = new(v)

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/db/internal/usage"
@@ -17,7 +17,7 @@ import (
 
 // write proposes script as one entry and sends the results of its statements. values are the session values before it,
 // or nil if they are those of the request.
-func (e *execution) write(ctx context.Context, term raft.Term, values *engine.SessionValues, script *commandpb.Script) *fault.Error {
+func (e *execution) write(ctx context.Context, term raft.Term, values *model.SessionValues, script *commandpb.Script) *fault.Error {
 	before := values
 	if before == nil {
 		given := e.session.engine.DecodeSessionValues(e.request.SessionValues)
@@ -48,7 +48,7 @@ func (e *execution) write(ctx context.Context, term raft.Term, values *engine.Se
 }
 
 // submit lets the store execute a command, and returns the result for the client.
-func (e *execution) submit(ctx context.Context, term raft.Term, c *commandpb.Command) (*engine.Result, *fault.Error) {
+func (e *execution) submit(ctx context.Context, term raft.Term, c *commandpb.Command) (*model.Result, *fault.Error) {
 	s := e.session
 	w := s.store.Write(ctx, term, store.Script{
 		Author: s, Command: c, Heavy: e.request.Heavy || s.heavy, Repeated: e.request.Repeated,
@@ -104,7 +104,7 @@ func (e *execution) vacuum(ctx context.Context, term raft.Term) *fault.Error {
 }
 
 // answer sends the result of an entry.
-func (e *execution) answer(result *engine.Result) *fault.Error {
+func (e *execution) answer(result *model.Result) *fault.Error {
 	if result.Session != nil {
 		e.values = result.Session
 	}
@@ -128,12 +128,12 @@ func (e *execution) answer(result *engine.Result) *fault.Error {
 }
 
 // sendStatementResult sends the result of one statement of an entry.
-func (e *execution) sendStatementResult(index raft.Index, r engine.StatementResult) *fault.Error {
+func (e *execution) sendStatementResult(index raft.Index, r model.StatementResult) *fault.Error {
 	if err := e.sendPending(); err != nil {
 		return err
 	}
 	if r.RowsDropped {
-		return fault.TooLarge("rows of more than %d MiB are not kept, nor long results that newer ones have displaced", engine.MaxResultBytes>>20)
+		return fault.TooLarge("rows of more than %d MiB are not kept, nor long results that newer ones have displaced", model.MaxResultBytes>>20)
 	}
 	if len(r.Columns) > 0 {
 		if err := e.sendRows(r); err != nil {
@@ -146,7 +146,7 @@ func (e *execution) sendStatementResult(index raft.Index, r engine.StatementResu
 }
 
 // sendRows sends the rows that a statement of an entry returned.
-func (e *execution) sendRows(r engine.StatementResult) *fault.Error {
+func (e *execution) sendRows(r model.StatementResult) *fault.Error {
 	if e.out.Columns(r.Columns) != nil {
 		return e.out.Err
 	}
@@ -162,7 +162,7 @@ func (e *execution) sendRows(r engine.StatementResult) *fault.Error {
 }
 
 // sendRowFrames sends rows in frames of the usual size.
-func (e *execution) sendRowFrames(r engine.StatementResult) *fault.Error {
+func (e *execution) sendRowFrames(r model.StatementResult) *fault.Error {
 	for rest := r.Rows; len(rest) > 0; {
 		row, after, ok := wire.CutRow(rest, len(r.Columns))
 		if !ok {
@@ -189,12 +189,12 @@ func (e *execution) answerRepeated(ctx context.Context, term raft.Term, failed *
 // resolveRepeated returns the result of an earlier attempt of a repeated request that was not proposed now, or failed
 // if no attempt was executed. An earlier attempt may still reach the log. Therefore resolveRepeated first proposes an
 // entry that prevents its execution.
-func (e *execution) resolveRepeated(ctx context.Context, term raft.Term, failed *fault.Error) (*engine.Result, *fault.Error) {
+func (e *execution) resolveRepeated(ctx context.Context, term raft.Term, failed *fault.Error) (*model.Result, *fault.Error) {
 	result, refused := e.session.store.Abandon(ctx, term, e.owner, e.request.Seq)
 	switch {
 	case refused != nil:
 		return nil, refused
-	case engine.Abandoned(result.Err):
+	case model.Abandoned(result.Err):
 		failed.Index = result.Index
 		return nil, failed
 	}

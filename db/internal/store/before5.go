@@ -3,7 +3,7 @@ package store
 import (
 	"context"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 )
 
@@ -23,7 +23,7 @@ func (w *write) retry(ctx context.Context) {
 		}
 		budget := w.tried.Budget
 		if attempt == maxHeavyAttempts && !w.Author.IsConfined() {
-			budget = engine.UnlimitedBudget()
+			budget = model.UnlimitedBudget()
 		}
 		w.proposeBudgeted(ctx, budget)
 		if !w.isOpen() {

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
@@ -16,7 +16,7 @@ import (
 // pending entries nor wait for it. A command that affects them therefore holds their locks until it is applied.
 
 // Propose is Store.Propose for a command about the cluster.
-func (ss *Stores) Propose(ctx context.Context, term raft.Term, c *commandpb.Command) (*engine.Result, *fault.Error) {
+func (ss *Stores) Propose(ctx context.Context, term raft.Term, c *commandpb.Command) (*model.Result, *fault.Error) {
 	ctx, cancel := ss.cluster.Bounded(ctx)
 	defer cancel()
 	var leave func()
@@ -25,7 +25,7 @@ func (ss *Stores) Propose(ctx context.Context, term raft.Term, c *commandpb.Comm
 	case c.GetChangeSettings() != nil:
 		leave, failed = ss.lock(ctx, "a change of the settings", true)
 	case c.GetLimitDatabase() != nil:
-		leave, failed = ss.enterLimit(ctx, engine.DatabaseID(c.GetLimitDatabase().Id))
+		leave, failed = ss.enterLimit(ctx, model.DatabaseID(c.GetLimitDatabase().Id))
 	case ss.removesRight(c.GetSetUser()):
 		leave, failed = ss.enterRevocation(ctx)
 	default:
@@ -48,12 +48,12 @@ func (ss *Stores) Change(ctx context.Context, term raft.Term, c *commandpb.Comma
 }
 
 // Create creates a database and returns its id.
-func (ss *Stores) Create(ctx context.Context, term raft.Term, c *commandpb.CreateDatabase) (engine.DatabaseID, *fault.Error) {
+func (ss *Stores) Create(ctx context.Context, term raft.Term, c *commandpb.CreateDatabase) (model.DatabaseID, *fault.Error) {
 	if _, known := ss.databases.Lookup(c.Name); known {
 		return 0, existsError(c.Name)
 	}
 	index, failed := ss.takeName(ctx, term, c.Name, &commandpb.Command{Body: &commandpb.Command_CreateDatabase{CreateDatabase: c}})
-	return engine.DatabaseID(index), failed
+	return model.DatabaseID(index), failed
 }
 
 // takeName applies a command that gives a database its name, and returns its index.
@@ -62,7 +62,7 @@ func (ss *Stores) takeName(ctx context.Context, term raft.Term, name string, c *
 	switch {
 	case failed != nil:
 		return 0, failed
-	case errors.Is(result.Err, engine.ErrDatabaseExists): // another request was faster
+	case errors.Is(result.Err, model.ErrDatabaseExists): // another request was faster
 		return 0, existsError(name)
 	case result.Err != nil:
 		return 0, fault.FromEntry(result)
@@ -75,13 +75,13 @@ func existsError(name string) *fault.Error {
 }
 
 // Drop drops a database, unless it has another name by then.
-func (ss *Stores) Drop(ctx context.Context, term raft.Term, d engine.Database) *fault.Error {
+func (ss *Stores) Drop(ctx context.Context, term raft.Term, d model.Database) *fault.Error {
 	return ss.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_DropDatabase{
 		DropDatabase: &commandpb.DropDatabase{Id: uint64(d.ID), Name: d.Name}}})
 }
 
 // Submit is Propose for the caller of Quiesce.
-func (ss *Stores) Submit(ctx context.Context, term raft.Term, c *commandpb.Command) (*engine.Result, *fault.Error) {
+func (ss *Stores) Submit(ctx context.Context, term raft.Term, c *commandpb.Command) (*model.Result, *fault.Error) {
 	return ss.first.submit(ctx, submission{term: term, command: c, lost: ss.misalign}, func() {})
 }
 
@@ -93,7 +93,7 @@ func (ss *Stores) misalign() {
 }
 
 // enterLimit acquires the locks for a change of the maximum size of a database.
-func (ss *Stores) enterLimit(ctx context.Context, id engine.DatabaseID) (leave func(), failed *fault.Error) {
+func (ss *Stores) enterLimit(ctx context.Context, id model.DatabaseID) (leave func(), failed *fault.Error) {
 	limited, failed := ss.Of(id)
 	if failed != nil {
 		return nil, failed

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -18,7 +18,7 @@ import (
 
 // disclose waits until the client may receive the result of a statement. provisional reports whether the client accepts results
 // that only the end of the transaction confirms. After an error the transaction has ended, unless a read was cancelled.
-func (t *Tx) disclose(ctx context.Context, r engine.StepResult, provisional bool) *fault.Error {
+func (t *Tx) disclose(ctx context.Context, r txn.StepResult, provisional bool) *fault.Error {
 	t.hasChanged = t.hasChanged || r.RowsAffected > 0
 	switch {
 	case r.MovedSavepoint:
@@ -102,8 +102,8 @@ func (t *Tx) confirm(ctx context.Context) *fault.Error {
 	defer cancel()
 	t.store.replica.Hurry()
 	switch err := t.body.AwaitEntries(ctx); {
-	case errors.Is(err, engine.ErrOvertaken):
-		return RolledBackError(fmt.Errorf("%w: %w", engine.ErrTransactionOver, err))
+	case errors.Is(err, txn.ErrOvertaken):
+		return RolledBackError(fmt.Errorf("%w: %w", model.ErrTransactionOver, err))
 	case err != nil:
 		return fault.Ended(ctx)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/restore"
@@ -29,8 +30,8 @@ type Copier struct {
 // Copy creates the database name with the content and the settings that from has now, and returns its id. This node is
 // the leader.
 func (cp *Copier) Copy(
-	ctx context.Context, term raft.Term, from engine.Database, name string, maxBytes int64,
-) (engine.DatabaseID, *fault.Error) {
+	ctx context.Context, term raft.Term, from model.Database, name string, maxBytes int64,
+) (model.DatabaseID, *fault.Error) {
 	ss, unfinished := cp.stores, model.UnfinishedName(name)
 	if _, isRunning := cp.running.LoadOrStore(unfinished, nil); isRunning {
 		return 0, fault.Busy(fmt.Sprintf("another request is creating the database %q", name))
@@ -74,7 +75,7 @@ func notCreated(ctx context.Context, name string, cause *fault.Error) *fault.Err
 }
 
 // fill restores a backup of one database into another.
-func (cp *Copier) fill(ctx context.Context, term raft.Term, from, to engine.DatabaseID) *fault.Error {
+func (cp *Copier) fill(ctx context.Context, term raft.Term, from, to model.DatabaseID) *fault.Error {
 	source, failed := cp.stores.Of(from)
 	if failed != nil {
 		return failed
@@ -142,9 +143,9 @@ func copyError(ctx context.Context, err error) *fault.Error {
 	switch {
 	case ctx.Err() != nil:
 		return fault.Ended(ctx)
-	case errors.Is(err, engine.ErrClosed), errors.Is(err, engine.ErrNoDatabase), errors.Is(err, engine.ErrSwitched):
+	case errors.Is(err, model.ErrClosed), errors.Is(err, model.ErrNoDatabase), errors.Is(err, model.ErrSwitched):
 		return fault.FromEngine(err)
-	case errors.Is(err, engine.ErrBackupSpace), engine.Full(err):
+	case errors.Is(err, files.ErrBackupSpace), files.Full(err):
 		return &fault.Error{
 			Class: sqlpb.Class_CLASS_DISK_FULL, Code: fault.CodeFull, Extended: fault.CodeFull,
 			Message: fault.FullText + "on the leader: " + err.Error(),

@@ -4,16 +4,18 @@ import (
 	"context"
 	"errors"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/read"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // commitError returns the error of a transaction whose entry was rolled back.
-func commitError(r *engine.Result) *fault.Error {
+func commitError(r *model.Result) *fault.Error {
 	e := fault.FromEntry(r)
-	if errors.Is(r.Err, engine.ErrStepDiffers) {
+	if errors.Is(r.Err, model.ErrStepDiffers) {
 		e = fault.BusyTransaction(e.Message)
 		e.Index = r.Index
 	}
@@ -24,14 +26,14 @@ func commitError(r *engine.Result) *fault.Error {
 func RolledBackError(err error) *fault.Error {
 	again := &fault.Error{Retry: sqlpb.Retry_RETRY_TRANSACTION, Offset: -1, Message: err.Error()}
 	switch {
-	case errors.Is(err, errDeposed), errors.Is(err, raft.ErrTermChanged), errors.Is(err, engine.ErrOvertaken):
+	case errors.Is(err, errDeposed), errors.Is(err, raft.ErrTermChanged), errors.Is(err, txn.ErrOvertaken):
 		// No other client has caused this, so it is no conflict, and the driver may repeat the transaction.
 		again.Class = sqlpb.Class_CLASS_NO_QUORUM
-	case errors.Is(err, fault.ErrClosing), errors.Is(err, engine.ErrClosed):
+	case errors.Is(err, fault.ErrClosing), errors.Is(err, model.ErrClosed):
 		again.Class = sqlpb.Class_CLASS_SHUTTING_DOWN
-	case errors.Is(err, errIdle), errors.Is(err, errLong), errors.Is(err, errRevocation), errors.Is(err, engine.ErrPinTimeout),
+	case errors.Is(err, errIdle), errors.Is(err, errLong), errors.Is(err, errRevocation), errors.Is(err, read.ErrPinTimeout),
 		errors.Is(err, errOverlap), errors.Is(err, errWaited),
-		errors.Is(err, engine.ErrConflict), errors.Is(err, engine.ErrSwitched):
+		errors.Is(err, txn.ErrConflict), errors.Is(err, model.ErrSwitched):
 		return fault.BusyTransaction(err.Error())
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded), errors.Is(err, ErrCancelled):
 		return fault.Interrupted(err.Error())
@@ -46,7 +48,7 @@ func RolledBackError(err error) *fault.Error {
 func AfterRollbackError(err error) *fault.Error {
 	e := RolledBackError(err)
 	if e.Class == sqlpb.Class_CLASS_SQL {
-		e.Message += "; " + engine.ErrTransactionOver.Error()
+		e.Message += "; " + model.ErrTransactionOver.Error()
 	}
 	return e
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/control"
-	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/rehearsal"
 	"github.com/rsqld/rsqld/db/internal/fault"
@@ -26,7 +25,7 @@ func (st *Store) Rehearses() bool { return model.RehearsedWrites.In(st.engine.Ex
 // failed and has no entry.
 func (st *Store) proposeLong(
 	ctx context.Context, term raft.Term, owner Owner, c *commandpb.Command,
-) (_ *engine.Result, waited time.Duration, _ *fault.Error) {
+) (_ *model.Result, waited time.Duration, _ *fault.Error) {
 	ctx, cancel := st.cluster.Bounded(ctx)
 	defer cancel()
 	h := &holder{owner: owner, begun: time.Now()}
@@ -45,7 +44,7 @@ func (st *Store) proposeLong(
 // submitLong releases.
 func (st *Store) submitLong(
 	ctx context.Context, h *holder, term raft.Term, c *commandpb.Command,
-) (*engine.Result, *fault.Error) {
+) (*model.Result, *fault.Error) {
 	w, failed := st.lead(ctx, term, c)
 	if failed != nil {
 		st.writeLock.release(h)
@@ -141,7 +140,7 @@ func (st *Store) rehearsalError(err error) *fault.Error {
 	const rolledBack = "the write was rolled back: "
 	switch {
 	case st.IsDropped():
-		return fault.FromEngine(engine.ErrNoDatabase)
+		return fault.FromEngine(model.ErrNoDatabase)
 	case errors.Is(err, errDeposed):
 		return st.cluster.NotLeader()
 	case errors.Is(err, rehearsal.ErrOvertaken), errors.Is(err, errRevocation):

@@ -6,7 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/policy"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -24,7 +25,7 @@ const (
 
 // textKey is a statement in a database. The same text may be cheap in one database and expensive in another.
 type textKey struct {
-	database engine.DatabaseID
+	database model.DatabaseID
 	text     string
 }
 
@@ -64,10 +65,10 @@ type predictor struct {
 }
 
 // suspects reports whether a script is probably heavy. size returns that of its database in bytes.
-func (p *predictor) suspects(database engine.DatabaseID, s *Script, size func() int64) bool {
+func (p *predictor) suspects(database model.DatabaseID, s *Script, size func() int64) bool {
 	statements := s.Command.GetScript().Statements
 	if s.Heavy || slices.ContainsFunc(statements, func(statement *sqlpb.Statement) bool {
-		return engine.Expensive(statement.Sql) || p.heavy.has(textKey{database, statement.Sql})
+		return policy.Expensive(statement.Sql) || p.heavy.has(textKey{database, statement.Sql})
 	}) {
 		return true
 	}
@@ -81,14 +82,14 @@ func (p *predictor) suspects(database engine.DatabaseID, s *Script, size func() 
 }
 
 // scanKey returns the key of a text in lightScans. The values of a statement do not change which tables it scans.
-func scanKey(database engine.DatabaseID, text string) textKey {
+func scanKey(database model.DatabaseID, text string) textKey {
 	key := metric.Normalize(text)
 	return textKey{database, key[:min(len(key), heavyTextBytes)]}
 }
 
 // noteHeavy remembers statements that were too much for an ordinary entry. Of many it takes only the first, which
 // suffice to recognize their script.
-func (p *predictor) noteHeavy(database engine.DatabaseID, statements ...*sqlpb.Statement) {
+func (p *predictor) noteHeavy(database model.DatabaseID, statements ...*sqlpb.Statement) {
 	const most = 16
 	for _, statement := range statements[:min(len(statements), most)] {
 		p.heavy.set(textKey{database, statement.Sql}, true)
@@ -96,7 +97,7 @@ func (p *predictor) noteHeavy(database engine.DatabaseID, statements ...*sqlpb.S
 }
 
 // noteTrial remembers whether an ordinary entry would have been enough for a script.
-func (p *predictor) noteTrial(database engine.DatabaseID, s *Script, isLight bool) {
+func (p *predictor) noteTrial(database model.DatabaseID, s *Script, isLight bool) {
 	for _, statement := range s.Command.GetScript().Statements {
 		if isLight {
 			p.heavy.set(textKey{database, statement.Sql}, false)

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -34,7 +34,7 @@ func TestPredictorLearns(t *testing.T) {
 	var p predictor
 	s, size := scriptOf("delete from t where a = 1"), int64(0)
 	s.Scans = true
-	expect := func(when string, database engine.DatabaseID, want bool) {
+	expect := func(when string, database model.DatabaseID, want bool) {
 		t.Helper()
 		if got := p.suspects(database, s, func() int64 { return size }); got != want {
 			t.Errorf("%s: got %t", when, got)

@@ -11,6 +11,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/usage"
 	"github.com/rsqld/rsqld/raft"
@@ -40,14 +41,14 @@ func (s *submission) end() {
 
 // proposal is a command that has its place in the order of the log.
 type proposal struct {
-	pending *engine.Pending
+	pending *txn.Pending
 	queued  replica.Queued
 	since   time.Time
 }
 
 // submit proposes a command and returns its result. The caller has entered the lock, and submit calls leave once: when the command
 // has its place in the order, or if it needs the lock alone, when it is applied, even if ctx ends before.
-func (st *Store) submit(ctx context.Context, s submission, leave func()) (*engine.Result, *fault.Error) {
+func (st *Store) submit(ctx context.Context, s submission, leave func()) (*model.Result, *fault.Error) {
 	st.submitting.Add(1)
 	defer st.submitting.Add(-1)
 	p, failed := st.queue(ctx, s)
@@ -70,9 +71,9 @@ func (st *Store) submit(ctx context.Context, s submission, leave func()) (*engin
 // encode adds the database and the time to a command that may be proposed, and returns the data of its entry.
 func (st *Store) encode(c *commandpb.Command) ([]byte, *fault.Error) {
 	if st.IsDropped() {
-		return nil, fault.FromEngine(engine.ErrNoDatabase)
+		return nil, fault.FromEngine(model.ErrNoDatabase)
 	}
-	if refused := st.RefuseQuarantined(); refused != nil && st.engine.ID() != engine.DefaultID && c.GetVerdict() == nil {
+	if refused := st.RefuseQuarantined(); refused != nil && st.engine.ID() != model.DefaultID && c.GetVerdict() == nil {
 		return nil, refused
 	}
 	if refused := st.protectWaiting(c); refused != nil {
@@ -187,7 +188,7 @@ func (st *Store) expectsCommits() bool {
 
 // await returns the result of a proposal after this node has applied it. If ctx ends, the command is withdrawn only if no transaction
 // has seen it, so that the timeout of one client does not fail others.
-func (st *Store) await(ctx context.Context, p proposal) (*engine.Result, *fault.Error) {
+func (st *Store) await(ctx context.Context, p proposal) (*model.Result, *fault.Error) {
 	defer usage.Begin(ctx, usage.Commit).End()
 	ctx, cancel := st.cluster.WhileProgress(ctx)
 	defer cancel()
@@ -199,7 +200,7 @@ func (st *Store) await(ctx context.Context, p proposal) (*engine.Result, *fault.
 	if outage, isSkipped := applied.Result.(*engine.OutageError); isSkipped { // other nodes, or a repair, may execute the entry
 		return nil, fault.OutcomeUnknown(outage)
 	}
-	result, ok := applied.Result.(*engine.Result)
+	result, ok := applied.Result.(*model.Result)
 	if !ok {
 		return nil, fault.OutcomeUnknown(fmt.Errorf("entry %v was applied with a %T as its result", applied.ID, applied.Result))
 	}
@@ -207,7 +208,7 @@ func (st *Store) await(ctx context.Context, p proposal) (*engine.Result, *fault.
 }
 
 // afterEntry calls f when an entry is no longer pending or the node closes, without waiting for that.
-func (st *Store) afterEntry(p *engine.Pending, f func()) {
+func (st *Store) afterEntry(p *txn.Pending, f func()) {
 	select {
 	case <-p.Done():
 		f()

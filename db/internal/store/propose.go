@@ -10,7 +10,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/disk"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/raft"
@@ -19,7 +19,7 @@ import (
 
 // Propose adds the database, the time and the seed to a command, proposes it in term, and returns its result after this
 // node has applied it. Errors are those of ProposalError. The error of an applied command is in its result.
-func (st *Store) Propose(ctx context.Context, term raft.Term, c *commandpb.Command) (*engine.Result, *fault.Error) {
+func (st *Store) Propose(ctx context.Context, term raft.Term, c *commandpb.Command) (*model.Result, *fault.Error) {
 	result, _, failed := st.proposeChanges(ctx, term, c, 0)
 	return result, failed
 }
@@ -28,7 +28,7 @@ func (st *Store) Propose(ctx context.Context, term raft.Term, c *commandpb.Comma
 // the command waited for other writers.
 func (st *Store) proposeChanges(
 	ctx context.Context, term raft.Term, c *commandpb.Command, need uint64,
-) (_ *engine.Result, waited time.Duration, _ *fault.Error) {
+) (_ *model.Result, waited time.Duration, _ *fault.Error) {
 	ctx, cancel := st.cluster.Bounded(ctx)
 	defer cancel()
 	began, s := time.Now(), submission{term: term, command: c, need: need}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
@@ -26,18 +26,18 @@ type Request struct {
 // columns, and then Done. These may wait for the client, and the transaction is idle meanwhile.
 type Sink interface {
 	// SetValues receives the session values after a statement that has changed them, also one that has failed.
-	SetValues(*engine.SessionValues)
+	SetValues(*model.SessionValues)
 	// Next announces a result.
 	Next() *fault.Error
 	// Rows sends the columns and rows. It calls progress whenever the client has accepted a part.
-	Rows(ctx context.Context, r engine.StepResult, progress func()) *fault.Error
+	Rows(ctx context.Context, r txn.StepResult, progress func()) *fault.Error
 	// Done ends a result.
 	Done(*sqlpb.Done) *fault.Error
 }
 
 // Preparer finds and prepares the first statement of a text. It is an engine or a transaction.
 type Preparer interface {
-	Next(ctx context.Context, text string) (piece engine.Piece, rest string, err error)
+	Next(ctx context.Context, text string) (piece model.Piece, rest string, err error)
 }
 
 // Prepare calls check with the schema of the transaction, and confirms its error. If the transaction cannot have
@@ -80,7 +80,7 @@ func (t *Tx) runTexts(ctx context.Context, request Request, labels []txn.Label, 
 		defer func() { failed = t.endRequest(ctx, failed) }()
 	}
 	for i, statement := range request.Statements {
-		text, args := statement.Sql, engine.NewArguments(statement)
+		text, args := statement.Sql, model.NewArguments(statement)
 		isLast := !request.Atomic && i == len(request.Statements)-1
 		var label txn.Label
 		if i < len(labels) {
@@ -101,7 +101,7 @@ func (t *Tx) runTexts(ctx context.Context, request Request, labels []txn.Label, 
 // runStatement executes the first statement of a text, sends its result and returns the rest of the text. If isLast is
 // set, the request needs no lock after this text, so that others do not wait while the result is confirmed and sent.
 func (t *Tx) runStatement(
-	ctx context.Context, request Request, sink Sink, text string, args *engine.Arguments, isLast bool,
+	ctx context.Context, request Request, sink Sink, text string, args *model.Arguments, isLast bool,
 ) (rest string, failed *fault.Error) {
 	options, failed := t.store.stepOptions()
 	if failed != nil {
@@ -129,7 +129,7 @@ func (t *Tx) runStatement(
 }
 
 // send sends the result of a statement.
-func (t *Tx) send(ctx context.Context, sink Sink, r engine.StepResult) *fault.Error {
+func (t *Tx) send(ctx context.Context, sink Sink, r txn.StepResult) *fault.Error {
 	t.markIdle() // the client may not read
 	defer t.markBusy()
 	failed := sink.Next()
@@ -150,7 +150,7 @@ func (t *Tx) send(ctx context.Context, sink Sink, r engine.StepResult) *fault.Er
 }
 
 // closeRows removes the rows of a statement, if it has any.
-func (t *Tx) closeRows(r engine.StepResult) {
+func (t *Tx) closeRows(r txn.StepResult) {
 	if r.Rows == nil {
 		return
 	}
@@ -161,13 +161,13 @@ func (t *Tx) closeRows(r engine.StepResult) {
 
 // statementError converts the error of a statement in a transaction.
 func statementError(err error) *fault.Error {
-	if errors.Is(err, engine.ErrTransactionOver) {
+	if errors.Is(err, model.ErrTransactionOver) {
 		return RolledBackError(err)
 	}
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return fault.Interrupted(err.Error())
 	}
-	if errors.Is(err, engine.ErrNotRead) {
+	if errors.Is(err, model.ErrNotRead) {
 		return fault.ReadOnly("the request was sent as read-only")
 	}
 	return fault.FromEngine(err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/measure"
 	"github.com/rsqld/rsqld/db/internal/task"
@@ -63,10 +64,10 @@ func (st *Store) Uploads() *Uploads { return &st.uploads }
 // IsDropped reports whether this node has applied the drop of the database.
 func (st *Store) IsDropped() bool { return task.IsClosed(st.engine.Dropped()) }
 
-// WhileExists returns a context that ends with engine.ErrNoDatabase soon after the database is dropped.
+// WhileExists returns a context that ends with model.ErrNoDatabase soon after the database is dropped.
 func (st *Store) WhileExists(parent context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
-	unhook := context.AfterFunc(st.exists, func() { cancel(engine.ErrNoDatabase) })
+	unhook := context.AfterFunc(st.exists, func() { cancel(model.ErrNoDatabase) })
 	return ctx, func() {
 		unhook()
 		cancel(nil)

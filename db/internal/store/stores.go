@@ -13,6 +13,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/heal"
 	"github.com/rsqld/rsqld/db/internal/longwrite"
@@ -92,7 +93,7 @@ type Stores struct {
 	answerTimeout func(time.Duration) time.Duration
 
 	mu   sync.Mutex // guards the fields below, and the places of all multiLocks
-	byID map[engine.DatabaseID]*Store
+	byID map[model.DatabaseID]*Store
 	// multiLocks are the multiLocks on all databases that have a place in each Store.
 	multiLocks []*multiLock
 }
@@ -109,7 +110,7 @@ func New(c Config) *Stores {
 	ss := &Stores{
 		shared: sh, quarantine: c.Quarantine, updateFitness: c.UpdateFitness,
 		commands: fairLock{idleTimeout: c.TransactionIdle}, answerTimeout: c.Cluster.AnswerTimeout,
-		first: first, byID: map[engine.DatabaseID]*Store{engine.DefaultID: first},
+		first: first, byID: map[model.DatabaseID]*Store{model.DefaultID: first},
 	}
 	ss.copier = &Copier{stores: ss}
 	return ss
@@ -122,10 +123,10 @@ func (ss *Stores) Copier() *Copier { return ss.copier }
 func (ss *Stores) Default() *Store { return ss.first }
 
 // Of returns the Store of a database. It is the same one until the database is dropped.
-func (ss *Stores) Of(id engine.DatabaseID) (*Store, *fault.Error) {
+func (ss *Stores) Of(id model.DatabaseID) (*Store, *fault.Error) {
 	e, err := ss.databases.Load(id)
 	switch {
-	case errors.Is(err, engine.ErrNoDatabase), errors.Is(err, engine.ErrClosed):
+	case errors.Is(err, model.ErrNoDatabase), errors.Is(err, model.ErrClosed):
 		return nil, fault.FromEngine(err)
 	case err != nil: // the file of another node may be intact
 		return nil, fault.Quarantined(err)
@@ -151,17 +152,17 @@ func (ss *Stores) Of(id engine.DatabaseID) (*Store, *fault.Error) {
 }
 
 // Work returns what this node has executed in each database that it has used since its start.
-func (ss *Stores) Work() map[engine.DatabaseID]measure.Work {
+func (ss *Stores) Work() map[model.DatabaseID]measure.Work {
 	ss.mu.Lock()
 	defer ss.mu.Unlock()
-	work := make(map[engine.DatabaseID]measure.Work, len(ss.byID))
+	work := make(map[model.DatabaseID]measure.Work, len(ss.byID))
 	for id, st := range ss.byID {
 		work[id] = st.load.Work()
 	}
 	return work
 }
 
-func (ss *Stores) forget(id engine.DatabaseID) {
+func (ss *Stores) forget(id model.DatabaseID) {
 	ss.mu.Lock()
 	defer ss.mu.Unlock()
 	delete(ss.byID, id)

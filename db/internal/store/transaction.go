@@ -11,6 +11,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
@@ -27,7 +28,7 @@ var errDeposed = errors.New("this node is no longer the leader")
 // BeginOptions are the options of Begin.
 type BeginOptions struct {
 	// Values are those of the session.
-	Values engine.SessionValues
+	Values model.SessionValues
 	// Concurrent makes the transaction release the lock between its requests, if the execution version permits that.
 	Concurrent bool
 	// Confirm makes a quorum confirm the leader now, if possible outside of the lock. Otherwise the first result that needs this
@@ -126,7 +127,7 @@ func (t *Tx) begin(ctx context.Context, concurrent bool) *fault.Error {
 		return fault.Busy(err.Error())
 	}
 	first.Key = newRandomKey()
-	var body *engine.Transaction
+	var body *txn.Transaction
 	var err error
 	if concurrent {
 		body = st.engine.BeginConcurrent(t.values, first)
@@ -156,7 +157,7 @@ func (st *Store) RefuseExpired(session [16]byte) *fault.Error {
 
 // beginError returns the error for a database that cannot begin a transaction.
 func (st *Store) beginError(err error) *fault.Error {
-	if errors.Is(err, engine.ErrClosed) || errors.Is(err, engine.ErrQuarantined) {
+	if errors.Is(err, model.ErrClosed) || errors.Is(err, engine.ErrQuarantined) {
 		return fault.FromEngine(err)
 	}
 	if st.volume.LacksSpace(err) {
@@ -166,9 +167,9 @@ func (st *Store) beginError(err error) *fault.Error {
 }
 
 // stepOptions returns the time and the random seed for a statement of a transaction.
-func (st *Store) stepOptions() (engine.StepOptions, *fault.Error) {
+func (st *Store) stepOptions() (txn.StepOptions, *fault.Error) {
 	unixNano, failed := st.clock.Stamp()
-	return engine.StepOptions{UnixNano: unixNano, Seed: rand.Uint64()}, failed
+	return txn.StepOptions{UnixNano: unixNano, Seed: rand.Uint64()}, failed
 }
 
 // Commit proposes the changes of the transaction as the session's write with the number seq. It returns the entry's
@@ -225,14 +226,14 @@ func (t *Tx) finish(ctx context.Context) (steps *commandpb.Transaction, failed *
 		return nil, nil
 	case t.body.Err() == nil:
 		return nil, t.confirmError(ctx, fault.FromEngine(err))
-	case errors.Is(err, engine.ErrTransactionOver):
+	case errors.Is(err, model.ErrTransactionOver):
 		return nil, AfterRollbackError(err).WholeTransaction()
 	}
 	return nil, RolledBackError(err).WholeTransaction()
 }
 
 // submit proposes the command of a finished transaction, and releases the write lock.
-func (t *Tx) submit(ctx context.Context, c *commandpb.Command) (*engine.Result, *fault.Error) {
+func (t *Tx) submit(ctx context.Context, c *commandpb.Command) (*model.Result, *fault.Error) {
 	st, h := t.store, &t.holder
 	if t.isLong() && st.aligned.Load() == uint64(t.term) {
 		h.steps.Store(t.effort().Steps)
@@ -260,7 +261,7 @@ func (st *Store) enterCommit(ctx context.Context, term raft.Term, owner Owner) (
 		}
 	}
 	if st.aligned.Load() != uint64(term) {
-		failed = RolledBackError(fmt.Errorf("%w: %w", engine.ErrTransactionOver, engine.ErrOvertaken))
+		failed = RolledBackError(fmt.Errorf("%w: %w", model.ErrTransactionOver, txn.ErrOvertaken))
 	} else {
 		failed = owner.MayWrite()
 	}
@@ -272,7 +273,7 @@ func (st *Store) enterCommit(ctx context.Context, term raft.Term, owner Owner) (
 
 // Abandon proposes an entry that prevents a session's request from being executed later. If the request was executed
 // before, the result is the request's.
-func (st *Store) Abandon(ctx context.Context, term raft.Term, session [16]byte, seq uint64) (*engine.Result, *fault.Error) {
+func (st *Store) Abandon(ctx context.Context, term raft.Term, session [16]byte, seq uint64) (*model.Result, *fault.Error) {
 	return st.Propose(ctx, term, &commandpb.Command{
 		Session: session[:], Seq: seq, Body: &commandpb.Command_Abandon{Abandon: &commandpb.Abandon{}},
 	})
@@ -290,9 +291,9 @@ func (st *Store) RecallCommit(ctx context.Context, term raft.Term, session [16]b
 		return 0, failed
 	case result.Err == nil:
 		return result.Index, nil
-	case engine.Abandoned(result.Err):
+	case model.Abandoned(result.Err):
 		return 0, &fault.Error{Class: sqlpb.Class_CLASS_NO_QUORUM, Retry: sqlpb.Retry_RETRY_TRANSACTION, Offset: -1,
-			Message: engine.ErrAbandoned.Error() + ", because its leader has failed: repeat the transaction"}
+			Message: model.ErrAbandoned.Error() + ", because its leader has failed: repeat the transaction"}
 	}
 	return 0, commitError(result)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/internal/fault"
 )
 
@@ -54,7 +55,7 @@ func (w *write) checkSpace(ctx context.Context) {
 }
 
 // tryAsLeader executes the trial while this node is the leader. It returns no Trial for a long write.
-func (w *write) tryAsLeader(ctx context.Context) (*engine.Trial, *fault.Error) {
+func (w *write) tryAsLeader(ctx context.Context) (*writer.Trial, *fault.Error) {
 	st := w.store
 	// The client receives the error of the trial, which must not be caused by missing entries.
 	if failed := st.cluster.CatchUpAll(ctx); failed != nil {
@@ -68,8 +69,8 @@ func (w *write) tryAsLeader(ctx context.Context) (*engine.Trial, *fault.Error) {
 	Randomize(w.Command, st.engine.Execution())
 	leading, cancel := st.cluster.WhileLeads(ctx, st.self.Node)
 	defer cancel()
-	job := &engine.Job{Unlimited: model.IsUnlimited(ctx), Brief: w.known.rehearses}
-	tried, err := st.runTrial(engine.WithJob(leading, job), w.Author, w.Command)
+	job := &model.Job{Unlimited: model.IsUnlimited(ctx), Brief: w.known.rehearses}
+	tried, err := st.runTrial(model.WithJob(leading, job), w.Author, w.Command)
 	switch isLate := errors.Is(err, engine.ErrTrialTimeout); {
 	case err == nil:
 		return tried, nil
@@ -88,10 +89,10 @@ func (w *write) tryAsLeader(ctx context.Context) (*engine.Trial, *fault.Error) {
 // runTrial calls Engine.Try with the context of a job. It returns as soon as ctx ends: discarding the pages of a large
 // trial takes longer than clients and relaying nodes wait for the answer to a cancellation, and they would report an
 // unknown outcome.
-func (st *Store) runTrial(ctx context.Context, author Author, c *commandpb.Command) (*engine.Trial, error) {
+func (st *Store) runTrial(ctx context.Context, author Author, c *commandpb.Command) (*writer.Trial, error) {
 	job := model.JobOf(ctx)
 	defer author.ShowTrial(job.Steps.Load)()
-	var tried *engine.Trial
+	var tried *writer.Trial
 	done := make(chan error, 1)
 	st.life.Go(func() {
 		done <- author.RecoverPanic(func() (err error) {

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
@@ -20,7 +20,7 @@ type Owner interface {
 	// ShownID returns the part of it that the list of sessions shows.
 	ShownID() string
 	// Database returns the database of the session.
-	Database() engine.Database
+	Database() model.Database
 	// Describe names the session for those who wait for its transaction.
 	Describe() string
 	// Migrates reports whether the request or the transaction changes the schema or checks the database, and has no
@@ -41,7 +41,7 @@ type Tx struct {
 	store  *Store
 	owner  Owner
 	holder holder
-	values engine.SessionValues // before it
+	values model.SessionValues // before it
 	term   raft.Term
 	// number counts the transactions of the node.
 	number uint64
@@ -67,7 +67,7 @@ type Tx struct {
 	mu sync.Mutex // guards the fields below
 	// body executes the statements. It is set once, after the transaction has acquired the lock. Code that runs after
 	// the transaction has begun reads it without the lock.
-	body *engine.Transaction
+	body *txn.Transaction
 	// quiet is the time since which no statement runs, or zero while one runs.
 	quiet time.Time
 	// committing reports that the commit releases the lock.
@@ -132,7 +132,7 @@ func (t *Tx) lock(ctx, queueing context.Context) *fault.Error {
 	t.holder.delayBefore.Store(int64(st.engine.Delay().Total))
 	if st.IsDropped() { // the drop has ended the holder, and may not have ended ctx yet
 		st.writeLock.release(&t.holder)
-		return fault.FromEngine(engine.ErrNoDatabase)
+		return fault.FromEngine(model.ErrNoDatabase)
 	}
 	confirmed, failed := st.align(ctx, t.term)
 	if failed != nil {
@@ -149,7 +149,7 @@ func (t *Tx) leave() {
 	if !t.isLocked || err == nil && t.body.KeepsLock() {
 		return
 	}
-	if errors.Is(err, engine.ErrConflict) {
+	if errors.Is(err, txn.ErrConflict) {
 		t.store.measured.Conflicts.Add(1)
 		t.store.guards.noteConflict(txn.Conflicting(t.body))
 	}
@@ -240,7 +240,7 @@ func (t *Tx) supervise() {
 		case <-long.C:
 			long.Reset(st.checkTime(&t.holder))
 		case <-dropped:
-			t.Kill(engine.ErrNoDatabase)
+			t.Kill(model.ErrNoDatabase)
 			dropped = nil
 		case <-st.life.Context().Done():
 			t.Kill(fault.ErrClosing)

@@ -56,7 +56,7 @@ func NewUpgrader(c UpgraderConfig) *Upgrader {
 	}
 }
 
-// A program contains the newest execution version and earlier ones (engine.Versions). While the nodes are replaced one
+// A program contains the newest execution version and earlier ones (model.Versions). While the nodes are replaced one
 // by one, all of them execute entries with the previous version. When all members contain the next version, the leader
 // proposes SetExecution. With the setting cluster.upgrade=manual, an administrator does this (rsqld upgrade).
 
@@ -89,14 +89,14 @@ func (ug *Upgrader) Run(ctx context.Context) {
 // awaitsRepair reports whether this node may still repair a database from its log, which it cannot across a change of
 // the version.
 func (ug *Upgrader) awaitsRepair() bool {
-	return slices.ContainsFunc(ug.databases.DamagedDatabases(), func(d engine.Database) bool {
+	return slices.ContainsFunc(ug.databases.DamagedDatabases(), func(d model.Database) bool {
 		outage := ug.databases.Outage(d.ID)
 		return outage != nil && !outage.Lost
 	})
 }
 
 // variant returns a version in the form that this cluster uses, if the program contains it.
-func (ug *Upgrader) variant(number uint32) (_ engine.Version, exists bool) {
+func (ug *Upgrader) variant(number uint32) (_ model.Version, exists bool) {
 	v, exists := ug.versions.Number(number)
 	if inUse, err := ug.engine.VersionInUse(); err == nil { // a change of the version does not need the one in use
 		v = model.VariantLike(v, inUse)
@@ -111,7 +111,7 @@ func (ug *Upgrader) ExecutionInUse() *sqlpb.Execution {
 }
 
 // lackingVersion returns the members that are not connected or cannot execute a version as this node does.
-func (ug *Upgrader) lackingVersion(v engine.Version) []string {
+func (ug *Upgrader) lackingVersion(v model.Version) []string {
 	want := v.Execution()
 	return ug.membersWithout(func(x *sqlpb.Execution) bool { return proto.Equal(x, want) })
 }
@@ -159,7 +159,7 @@ func (ug *Upgrader) ProgramVersion(id raft.ID, version string) string {
 }
 
 // Change changes to the next execution version, or back to the previous one, and returns it.
-func (ug *Upgrader) Change(ctx context.Context, term raft.Term, back bool) (engine.Version, *fault.Error) {
+func (ug *Upgrader) Change(ctx context.Context, term raft.Term, back bool) (model.Version, *fault.Error) {
 	inUse := ug.engine.Execution()
 	target := inUse + 1
 	if back {
@@ -190,7 +190,7 @@ func (ug *Upgrader) Change(ctx context.Context, term raft.Term, back bool) (engi
 
 // setExecution proposes another execution version after the end of the open transactions. Before a change to an earlier
 // version it checks that this version can read the schemas.
-func (ug *Upgrader) setExecution(ctx context.Context, term raft.Term, v engine.Version) *fault.Error {
+func (ug *Upgrader) setExecution(ctx context.Context, term raft.Term, v model.Version) *fault.Error {
 	ctx, cancel := ug.cluster.Bounded(ctx)
 	defer cancel()
 	release, failed := ug.stores.Quiesce(ctx)
@@ -209,7 +209,7 @@ func (ug *Upgrader) setExecution(ctx context.Context, term raft.Term, v engine.V
 }
 
 // checkSchemas returns an error if a version cannot read the schema of a database.
-func (ug *Upgrader) checkSchemas(ctx context.Context, v engine.Version) *fault.Error {
+func (ug *Upgrader) checkSchemas(ctx context.Context, v model.Version) *fault.Error {
 	for _, d := range ug.databases.Databases() {
 		e, err := ug.databases.Engine(d.ID)
 		if err == nil {
@@ -217,7 +217,7 @@ func (ug *Upgrader) checkSchemas(ctx context.Context, v engine.Version) *fault.E
 		}
 		switch {
 		case err == nil:
-		case d.ID == engine.DefaultID:
+		case d.ID == model.DefaultID:
 			return fault.Protocol("%v; change or drop it first", err)
 		default:
 			return fault.Protocol("database %q: %v; change or drop it first", d.Name, err)

@@ -11,6 +11,8 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/restore"
@@ -45,12 +47,12 @@ type fileState struct {
 	checked raft.Index
 
 	mu    sync.Mutex // guards the fields below
-	seen  engine.Upload
+	seen  system.Upload
 	since time.Time // when this node first saw seen
 }
 
 // idle returns how long this node has seen an upload without a change.
-func (r *fileState) idle(u engine.Upload, now time.Time) time.Duration {
+func (r *fileState) idle(u system.Upload, now time.Time) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if u != r.seen {
@@ -97,7 +99,7 @@ func (us *Uploads) expire(ctx context.Context) (exists bool) {
 }
 
 // drop removes an upload from all nodes, unless a new piece is committed first. It refuses if the file is being restored.
-func (us *Uploads) drop(ctx context.Context, term raft.Term, u engine.Upload) *fault.Error {
+func (us *Uploads) drop(ctx context.Context, term raft.Term, u system.Upload) *fault.Error {
 	release, failed := us.Claim()
 	if failed != nil {
 		return failed
@@ -107,7 +109,7 @@ func (us *Uploads) drop(ctx context.Context, term raft.Term, u engine.Upload) *f
 }
 
 // proposeDrop is drop for a caller that has claimed the file.
-func (us *Uploads) proposeDrop(ctx context.Context, term raft.Term, u engine.Upload) *fault.Error {
+func (us *Uploads) proposeDrop(ctx context.Context, term raft.Term, u system.Upload) *fault.Error {
 	_, failed := fault.Succeeded(us.store.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_DropUpload{
 		DropUpload: &commandpb.DropUpload{First: uint64(u.First), Have: uint64(u.Have)}}}))
 	return failed
@@ -134,7 +136,7 @@ func ParseFile(sum, size string) (f file, failed *fault.Error) {
 }
 
 // Matches reports whether u is an upload of the file.
-func (f file) Matches(u engine.Upload) bool { return u.SHA256 == f.Sum && u.Size == f.Size }
+func (f file) Matches(u system.Upload) bool { return u.SHA256 == f.Sum && u.Size == f.Size }
 
 // ParsePiece parses the arguments of a piece: its offset and its bytes.
 func (f file) ParsePiece(args []string) (offset int64, piece []byte, failed *fault.Error) {
@@ -163,7 +165,7 @@ func (us *Uploads) ProposePart(ctx context.Context, term raft.Term, part *comman
 		return us.cluster.NoQuorum()
 	case failed != nil:
 		return failed
-	case errors.Is(result.Err, engine.ErrUploading):
+	case errors.Is(result.Err, model.ErrUploading):
 		return fault.Busy(result.Err.Error())
 	case result.Err != nil:
 		return fault.FromEntry(result)
@@ -180,7 +182,7 @@ func (us *Uploads) Prepare(ctx context.Context, term raft.Term, f file) *fault.E
 	}
 	if u.First != 0 {
 		if us.file.idle(u, time.Now()) < uploadIdleTime {
-			return fault.Busy(engine.ErrUploading.Error())
+			return fault.Busy(model.ErrUploading.Error())
 		}
 		if failed := us.drop(ctx, term, u); failed != nil {
 			return failed
@@ -192,17 +194,17 @@ func (us *Uploads) Prepare(ctx context.Context, term raft.Term, f file) *fault.E
 // Claim keeps the file from being removed or restored by others until release is called.
 func (us *Uploads) Claim() (release func(), failed *fault.Error) {
 	if !us.file.using.TryLock() {
-		return nil, fault.Busy(engine.ErrUploading.Error())
+		return nil, fault.Busy(model.ErrUploading.Error())
 	}
 	return us.file.using.Unlock, nil
 }
 
 // IsChecked reports whether Check has accepted a file. The caller has claimed it.
-func (us *Uploads) IsChecked(u engine.Upload) bool { return us.file.checked == u.First }
+func (us *Uploads) IsChecked(u system.Upload) bool { return us.file.checked == u.First }
 
 // Check checks an uploaded file, because replicas could diverge after restoring a file that PrepareRestore did not
 // create. A file that cannot be restored is removed. The caller has claimed the file.
-func (us *Uploads) Check(ctx context.Context, term raft.Term, u engine.Upload) *fault.Error {
+func (us *Uploads) Check(ctx context.Context, term raft.Term, u system.Upload) *fault.Error {
 	err := us.engine.CheckUpload(ctx, u)
 	switch {
 	case err == nil:
@@ -210,7 +212,7 @@ func (us *Uploads) Check(ctx context.Context, term raft.Term, u engine.Upload) *
 		return nil
 	case ctx.Err() != nil:
 		return fault.Ended(ctx)
-	case errors.Is(err, engine.ErrNotRestorable):
+	case errors.Is(err, model.ErrNotRestorable):
 		if failed := us.proposeDrop(ctx, term, u); failed != nil {
 			return failed
 		}
@@ -221,7 +223,7 @@ func (us *Uploads) Check(ctx context.Context, term raft.Term, u engine.Upload) *
 }
 
 // Restore proposes the entry that installs an uploaded file, and stores its index in done.
-func (us *Uploads) Restore(ctx context.Context, term raft.Term, u engine.Upload, done *sqlpb.Done) *fault.Error {
+func (us *Uploads) Restore(ctx context.Context, term raft.Term, u system.Upload, done *sqlpb.Done) *fault.Error {
 	result, failed := fault.Succeeded(us.store.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_Restore{Restore: &commandpb.Restore{First: uint64(u.First)}}}))
 	if failed == nil {
 		done.Index, done.Wrote = uint64(result.Index), true

@@ -10,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/disk"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
@@ -86,13 +87,13 @@ const restingBytes = 4 << 20
 type shortage struct {
 	hasBegun bool
 	// unexamined contains named databases that may have unused pages. Only an open database knows, so each gets one entry.
-	unexamined []engine.Database
+	unexamined []model.Database
 }
 
 // next returns a database that may have unused pages.
-func (s *shortage) next(databases *engine.Set) (id engine.DatabaseID, found bool) {
+func (s *shortage) next(databases *engine.Set) (id model.DatabaseID, found bool) {
 	if !s.hasBegun {
-		isSmall := func(d engine.Database) bool { return d.ID == engine.DefaultID || databases.SizeOf(d.ID) < restingBytes }
+		isSmall := func(d model.Database) bool { return d.ID == model.DefaultID || databases.SizeOf(d.ID) < restingBytes }
 		s.hasBegun, s.unexamined = true, slices.DeleteFunc(databases.Databases(), isSmall)
 	}
 	for _, e := range databases.Awake() {

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/raft"
@@ -13,7 +12,7 @@ import (
 // ProposeVerdict appends a Verdict. It takes no write lock, which the failed entry may hold, and does not wait, because
 // the applier may be its caller.
 func (ss *Stores) ProposeVerdict(ctx context.Context, term raft.Term, c *commandpb.Command) *fault.Error {
-	st, failed := ss.Of(engine.DatabaseID(c.Database))
+	st, failed := ss.Of(model.DatabaseID(c.Database))
 	if failed == nil {
 		_, failed = st.queue(ctx, submission{term: term, command: c})
 	}

@@ -7,8 +7,9 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/room"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -40,7 +41,7 @@ type Author interface {
 
 // Written is the outcome of a Script. It has either a Result or an error.
 type Written struct {
-	Result *engine.Result
+	Result *model.Result
 	Failed *fault.Error
 	// HasNoEntry reports a failure in a trial or a rehearsal, which does not prevent an earlier attempt from
 	// succeeding. A Result then has no index.
@@ -84,7 +85,7 @@ type write struct {
 	store *Store
 	term  raft.Term
 	known evidence
-	tried *engine.Trial
+	tried *writer.Trial
 }
 
 func (w *write) isOpen() bool { return w.Result == nil && w.Failed == nil }
@@ -93,7 +94,7 @@ func (w *write) isOpen() bool { return w.Result == nil && w.Failed == nil }
 func (w *write) refuse(failed *fault.Error) { w.Failed, w.HasNoEntry = failed, true }
 
 // propose proposes the command as an entry whose pages need so much space.
-func (w *write) propose(ctx context.Context, need uint64) (*engine.Result, *fault.Error) {
+func (w *write) propose(ctx context.Context, need uint64) (*model.Result, *fault.Error) {
 	result, waited, failed := w.store.proposeChanges(ctx, w.term, w.Command, need)
 	w.Waited += waited
 	return result, failed
@@ -115,7 +116,7 @@ func (w *write) proposeOrdinary(ctx context.Context) {
 		return
 	}
 	statements := w.Command.GetScript().Statements
-	if errors.Is(result.Err, engine.ErrHeavy) {
+	if errors.Is(result.Err, model.ErrHeavy) {
 		w.known.isSuspect, w.IsHeavy = true, true
 		st.predictor.noteHeavy(st.engine.ID(), statements[result.Statement])
 		return
@@ -139,7 +140,7 @@ func (w *write) proposeBudgeted(ctx context.Context, budget *commandpb.Budget) {
 		task.Sleep(ctx, cluster.RetryDelay) {
 		result, failed = w.propose(ctx, need)
 	}
-	w.known.isLong = failed == nil && errors.Is(result.Err, engine.ErrHeavy)
+	w.known.isLong = failed == nil && errors.Is(result.Err, model.ErrHeavy)
 	if !w.known.isLong {
 		w.Result, w.Failed = result, failed
 	}
@@ -152,7 +153,7 @@ func (w *write) rehearse(ctx context.Context) {
 	switch {
 	case failed != nil:
 		w.Failed, w.HasNoEntry = failed, failed.Class != sqlpb.Class_CLASS_OUTCOME_UNKNOWN
-	case errors.Is(result.Err, engine.ErrHeavy):
+	case errors.Is(result.Err, model.ErrHeavy):
 		w.refuse(fault.Busy("the database has changed during the long write"))
 	default:
 		w.Result, w.HasNoEntry = result, result.Index == 0 && !result.Repeated

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/fault"
 	"github.com/rsqld/rsqld/db/internal/task"
 	"github.com/rsqld/rsqld/raft"
@@ -133,7 +133,7 @@ func (kp *Keeper) BeginRotation(ctx context.Context, term raft.Term, request []b
 	case string(list[0].Request) == string(request):
 		return nil
 	case len(list) > 1:
-		return fault.Protocol("%v", engine.ErrRotating)
+		return fault.Protocol("%v", model.ErrRotating)
 	}
 	authority, err := kp.NewestSigner()
 	if err != nil {

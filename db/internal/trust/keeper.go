@@ -13,6 +13,7 @@ import (
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/store"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
@@ -141,9 +142,9 @@ func (kp *Keeper) wakeRenewal() {
 }
 
 // NoticeAuthorities calls wakeRenewal if the cluster's authorities differ from seen. It returns the current ones.
-func (kp *Keeper) NoticeAuthorities(seen []engine.Authority) []engine.Authority {
+func (kp *Keeper) NoticeAuthorities(seen []system.Authority) []system.Authority {
 	list := kp.engine.Authorities()
-	if !slices.EqualFunc(seen, list, func(a, b engine.Authority) bool { return a.Number == b.Number }) {
+	if !slices.EqualFunc(seen, list, func(a, b system.Authority) bool { return a.Number == b.Number }) {
 		kp.wakeRenewal()
 	}
 	return list

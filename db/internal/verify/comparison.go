@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/rsqld/rsqld/db/control"
-	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/heal"
 	"github.com/rsqld/rsqld/db/internal/survey"
 	"github.com/rsqld/rsqld/raft"
@@ -18,7 +18,7 @@ type comparison struct {
 	index     raft.Index
 	members   []memberHash
 	decisions []heal.Decision
-	databases map[engine.DatabaseID]engine.Database
+	databases map[model.DatabaseID]model.Database
 }
 
 // judge waits for the hashes of a verification. If it is the newest one, judge stores its outcome and acts on it.
