@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rsqld/rsqld/db/internal/access"
-	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/db/internal/node/access"
+	"github.com/rsqld/rsqld/db/internal/node/task"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/db/internal/join"
+	"github.com/rsqld/rsqld/db/internal/node/join"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/db/restore"
 	"github.com/rsqld/rsqld/db/watch"

@@ -6,11 +6,11 @@ import (
 
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/internal/admin"
-	"github.com/rsqld/rsqld/db/internal/cluster"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
-	"github.com/rsqld/rsqld/db/internal/heal"
-	"github.com/rsqld/rsqld/db/internal/verify"
+	"github.com/rsqld/rsqld/db/internal/node/admin"
+	"github.com/rsqld/rsqld/db/internal/node/cluster"
+	"github.com/rsqld/rsqld/db/internal/node/heal"
+	"github.com/rsqld/rsqld/db/internal/node/verify"
 	"github.com/rsqld/rsqld/raft"
 )
 

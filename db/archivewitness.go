@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/archive"
-	"github.com/rsqld/rsqld/db/internal/admin"
-	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/fault"
-	"github.com/rsqld/rsqld/db/internal/incident"
+	"github.com/rsqld/rsqld/db/internal/node/admin"
+	"github.com/rsqld/rsqld/db/internal/node/cluster"
+	"github.com/rsqld/rsqld/db/internal/node/fault"
+	"github.com/rsqld/rsqld/db/internal/node/incident"
 	"github.com/rsqld/rsqld/raft"
 )
 

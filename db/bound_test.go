@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/internal/admin"
+	"github.com/rsqld/rsqld/db/internal/node/admin"
 	"github.com/rsqld/rsqld/testcluster/whole"
 	"github.com/rsqld/rsqld/transport/identity"
 )

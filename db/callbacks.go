@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/rsqld/rsqld/db/internal/engine"
-	"github.com/rsqld/rsqld/db/internal/session"
-	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/db/internal/node/session"
+	"github.com/rsqld/rsqld/db/internal/node/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/joinpb"

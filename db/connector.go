@@ -4,7 +4,7 @@ import (
 	"net"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/internal/session"
+	"github.com/rsqld/rsqld/db/internal/node/session"
 	"github.com/rsqld/rsqld/transport/identity"
 )
 

@@ -1,7 +1,7 @@
 package db
 
 import (
-	"github.com/rsqld/rsqld/db/internal/fault"
+	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/datadir"
-	"github.com/rsqld/rsqld/db/internal/verify"
+	"github.com/rsqld/rsqld/db/internal/node/verify"
 	"github.com/rsqld/rsqld/raft"
 )
 

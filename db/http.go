@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/rsqld/rsqld/db/internal/cluster"
+	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/raft"
 )
 

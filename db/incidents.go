@@ -3,7 +3,7 @@ package db
 import (
 	"context"
 
-	"github.com/rsqld/rsqld/db/internal/incident"
+	"github.com/rsqld/rsqld/db/internal/node/incident"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )

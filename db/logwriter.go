@@ -3,7 +3,7 @@ package db
 import (
 	"io"
 
-	"github.com/rsqld/rsqld/db/internal/logqueue"
+	"github.com/rsqld/rsqld/db/internal/node/logqueue"
 )
 
 // LogWriter is a writer for the handler of Config.Logger that keeps a stalled reader from blocking the node. It queues

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/rsqld/rsqld/db/internal/disk"
-	"github.com/rsqld/rsqld/db/internal/task"
+	"github.com/rsqld/rsqld/db/internal/node/disk"
+	"github.com/rsqld/rsqld/db/internal/node/task"
 	"github.com/rsqld/rsqld/transport"
 )
 

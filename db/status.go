@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/control"
-	"github.com/rsqld/rsqld/db/internal/cluster"
-	"github.com/rsqld/rsqld/db/internal/report"
+	"github.com/rsqld/rsqld/db/internal/node/cluster"
+	"github.com/rsqld/rsqld/db/internal/node/report"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 )

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 
 	"github.com/rsqld/rsqld/db/internal/engine/files"
-	"github.com/rsqld/rsqld/db/internal/incident"
+	"github.com/rsqld/rsqld/db/internal/node/incident"
 )
 
 // reportUnknown records an incident for each database that this start, an earlier one or a command has set aside.

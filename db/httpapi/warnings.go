@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/control"
-	"github.com/rsqld/rsqld/db/internal/survey"
+	"github.com/rsqld/rsqld/db/internal/node/survey"
 )
 
 // Warnings runs the health checks of the Server. Pass it to [github.com/rsqld/rsqld/db.Node.AddHealthCheck].

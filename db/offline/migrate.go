@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/rsqld/rsqld/db/datadir"
-	"github.com/rsqld/rsqld/db/internal/migrate"
+	"github.com/rsqld/rsqld/db/internal/node/migrate"
 )
 
 // Migrated is the result of Migrate.

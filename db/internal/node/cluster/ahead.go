@@ -1,0 +1,63 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/rsqld/rsqld/db/internal/node/fault"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// usualLag is how long a follower waits for an entry before it asks the leader whether that exists.
+const usualLag = 100 * time.Millisecond
+
+// RefuseAhead returns an error if a client has seen an entry that the cluster does not have. Without a quorum that is
+// not known, and it returns nil.
+func (pr *Progress) RefuseAhead(ctx context.Context, seen raft.Index) *fault.Error {
+	if seen <= pr.replica.Applied() || seen <= pr.replica.Last().Index {
+		return nil
+	}
+	ctx, cancel := pr.cluster.Bounded(ctx)
+	defer cancel()
+	end, err := pr.replica.ReadIndex(ctx)
+	if err != nil || seen <= end {
+		return nil
+	}
+	return &fault.Error{Class: sqlpb.Class_CLASS_GONE, Index: end, Message: fmt.Sprintf(
+		"this client has seen log index %d, but the log of the cluster ends at %d: the cluster has returned to an "+
+			"older state, as after a restore of its disks, or the index is from another cluster; writes that the "+
+			"client has seen may be lost: restart it", seen, end)}
+}
+
+// waitSeen is waitApplied for an index that a client has named. The wait ends when RefuseAhead refuses it.
+func (pr *Progress) waitSeen(ctx context.Context, seen raft.Index) *fault.Error {
+	if seen <= pr.replica.Applied() || seen <= pr.replica.Last().Index {
+		return pr.waitApplied(ctx, seen)
+	}
+	delay := usualLag
+	if leader, _, _ := pr.replica.Leader(); leader == pr.self.Node {
+		delay = 0
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer time.AfterFunc(delay, func() {
+		for ctx.Err() == nil {
+			_, _, changed := pr.replica.Leader()
+			if refused := pr.RefuseAhead(ctx, seen); refused != nil {
+				cancel(refused)
+			}
+			select {
+			case <-changed: // there may have been no leader to ask
+			case <-ctx.Done():
+			}
+		}
+	}).Stop()
+	failed := pr.waitApplied(ctx, seen)
+	if refused, is := errors.AsType[*fault.Error](context.Cause(ctx)); is && refused.Class == sqlpb.Class_CLASS_GONE {
+		return refused
+	}
+	return failed
+}

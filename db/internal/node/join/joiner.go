@@ -1,0 +1,252 @@
+package join
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/node/cluster"
+	"github.com/rsqld/rsqld/db/internal/node/task"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport"
+	"github.com/rsqld/rsqld/transport/client"
+	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/transport/wire/joinpb"
+)
+
+// Config contains what a Joiner depends on.
+type Config struct {
+	Address   string
+	CreateLog func(cluster identity.Cluster, node raft.ID, first *raft.Write) error
+	Dir       *datadir.Dir
+	Log       *slog.Logger
+	Secret    identity.Secret
+	Versions  cluster.Versions
+
+	// The options are those of db.Config.
+	CertificateLifetime time.Duration
+	Clock               func() time.Time
+	DefaultName         string
+	DialSocket          func() (net.PacketConn, error)
+	Init                bool
+	Join                []string
+	JoinSecret          string
+	Learner             bool
+	Limits              transport.Limits
+	Name                string
+	Settings            map[string]string
+	Token               string
+	TokenWait           time.Duration
+}
+
+// Joiner makes a process with an empty data directory a member of a cluster.
+type Joiner struct {
+	address   string
+	createLog func(cluster identity.Cluster, node raft.ID, first *raft.Write) error
+	dir       *datadir.Dir
+	log       *slog.Logger
+	secret    identity.Secret
+	versions  cluster.Versions
+
+	certificateLifetime time.Duration
+	clock               func() time.Time
+	defaultName         string
+	dialSocket          func() (net.PacketConn, error)
+	init                bool
+	join                []string
+	joinSecret          string
+	learner             bool
+	limits              transport.Limits
+	name                string
+	settings            map[string]string
+	token               string
+	tokenWait           time.Duration
+
+	joined datadir.Node // the node after it has joined or founded a cluster
+}
+
+// New returns a Joiner. It starts no goroutine.
+func New(c Config) *Joiner {
+	return &Joiner{
+		address: c.Address, createLog: c.CreateLog, dir: c.Dir, log: c.Log, secret: c.Secret, versions: c.Versions,
+		certificateLifetime: c.CertificateLifetime, clock: c.Clock, defaultName: c.DefaultName,
+		dialSocket: c.DialSocket, join: c.Join, joinSecret: c.JoinSecret, learner: c.Learner, limits: c.Limits,
+		name: c.Name, settings: c.Settings, token: c.Token, tokenWait: c.TokenWait, init: c.Init,
+	}
+}
+
+// Run joins or founds a cluster, as the options demand, and returns what the data directory then says of the node.
+// conn is the node's socket.
+func (j *Joiner) Run(ctx context.Context, conn net.PacketConn) (self datadir.Node, err error) {
+	switch {
+	case !j.secret.IsZero():
+		err = j.apply(ctx, conn)
+	case len(j.join) > 0:
+		err = j.joinCluster(ctx)
+	default:
+		err = j.foundCluster(j.address)
+	}
+	return j.joined, err
+}
+
+// AttemptTimeout limits one attempt to join through one address.
+const AttemptTimeout = 10 * time.Second
+
+// Version is the version of the join protocol.
+const Version = 1
+
+// joinCluster makes the node a new member of the cluster at Config.Join. It tries the addresses in turn, and repeats them
+// while the cluster has no leader, until ctx ends.
+func (j *Joiner) joinCluster(ctx context.Context) error {
+	if err := awaitTokenFile(ctx, j.token, j.tokenWait, j.log); err != nil {
+		return err
+	}
+	token, err := readToken(j.token)
+	if err != nil {
+		return err
+	}
+	if err := j.dir.Begin(); err != nil {
+		return err
+	}
+	request, err := j.joiningKey()
+	if err != nil {
+		return err
+	}
+	answer, err := j.requestJoin(ctx, token, request)
+	if err != nil {
+		if errors.Is(err, model.ErrMemberRemoved) {
+			// The node that was admitted with this key was removed. The next attempt creates a new key for a new node.
+			err = errors.Join(err, os.Remove(j.dir.File(datadir.JoiningKey)))
+		}
+		return fmt.Errorf("joining through %s: %w", strings.Join(j.join, ", "), err)
+	}
+	id, err := request.Complete(answer.Certificate, answer.Ca)
+	if err != nil {
+		return fmt.Errorf("reading the certificate from the cluster: %w", err)
+	}
+	if err := id.Save(j.dir.File("tls")); err != nil {
+		return fmt.Errorf("saving the node's certificate: %w", err)
+	}
+	j.joined = datadir.Node{Cluster: hex.EncodeToString(answer.Cluster), Node: raft.ID(answer.Node), Address: j.address, Learner: j.learner}
+	if j.joined.Epoch, err = identity.ParseEpoch(answer.Epoch); err != nil {
+		return fmt.Errorf("reading the cluster's epoch: %w", err)
+	}
+	for _, m := range answer.Members {
+		j.joined.Members = append(j.joined.Members, datadir.Member{Node: raft.ID(m.Id), Name: m.Name, Address: m.Address})
+		if m.Id == answer.Node {
+			j.joined.Name, j.joined.Learner = m.Name, m.Learner
+		}
+	}
+	if err := j.createLog([16]byte(answer.Cluster), j.joined.Node, nil); err != nil {
+		return err
+	}
+	if err := j.dir.Commit(j.joined); err != nil {
+		return err
+	}
+	return j.dir.ForgetJoining()
+}
+
+// joiningKey returns the key for the join request. It is the key of an earlier attempt, which may have been admitted
+// although its answer was lost, or a new one.
+func (j *Joiner) joiningKey() (*identity.Request, error) {
+	path := j.dir.File(datadir.JoiningKey)
+	request, err := identity.LoadRequest(path)
+	if !errors.Is(err, fs.ErrNotExist) {
+		return request, err
+	}
+	if request, err = identity.NewRequest(); err != nil {
+		return nil, fmt.Errorf("creating the node's key: %w", err)
+	}
+	if err := request.Save(path); err != nil {
+		return nil, fmt.Errorf("saving the node's key: %w", err)
+	}
+	return request, nil
+}
+
+// requestJoin sends the join request to one address after another. A refusal is final, unless the answer permits a
+// retry. A missing answer is not final.
+func (j *Joiner) requestJoin(ctx context.Context, token identity.Token, request *identity.Request) (*joinpb.JoinAnswer, error) {
+	targets := slices.DeleteFunc(slices.Clone(j.join), func(target string) bool { return target == j.address })
+	if len(targets) == 0 { // only Init can end the wait
+		j.logWaiting()
+		<-ctx.Done()
+		return nil, context.Cause(ctx)
+	}
+	var failed error
+	exists := j.secret.IsZero()       // a member has answered, or a token proves that there is one
+	logged := make(map[string]string) // by target
+	for attempt := 0; ; attempt++ {
+		target := targets[attempt%len(targets)]
+		answer, err := j.askOne(ctx, target, token, request)
+		switch {
+		case err != nil:
+			failed = err
+		case answer.Error == "":
+			return answer, nil
+		case !j.learner && errors.Is(refusal(answer), model.ErrTokenLearner):
+			j.learner = true
+			continue
+		case !answer.Retry:
+			return nil, refusal(answer)
+		default:
+			failed = errors.New(answer.Error)
+		}
+		if errors.Is(failed, transport.ErrFingerprint) {
+			return nil, failed
+		}
+		exists = exists || err == nil && len(answer.Applicant) == 0
+		if !exists && attempt == len(targets)-1 {
+			j.logWaiting()
+		}
+		if text := failed.Error(); text != logged[target] && ctx.Err() == nil {
+			logged[target] = text
+			j.log.Info("could not join yet", "through", target, "err", failed)
+		}
+		if !task.Sleep(ctx, min(joinRetry*time.Duration(1+attempt/20), maxJoinRetry)) {
+			return nil, failed
+		}
+	}
+}
+
+// refusal returns the error of an answer. Version 1 of the join protocol has only texts, so those that a joining node
+// acts on are recognized here. They are results of entries, and cannot change.
+func refusal(answer *joinpb.JoinAnswer) error {
+	for _, known := range []error{model.ErrMemberRemoved, model.ErrTokenLearner} {
+		if before, is := strings.CutSuffix(answer.Error, known.Error()); is {
+			return fmt.Errorf("%s%w", before, known)
+		}
+	}
+	return errors.New(answer.Error)
+}
+
+// joinRetry is the delay between two attempts to join. It grows slowly up to maxJoinRetry, because a node may wait for a
+// long time until the cluster exists.
+const (
+	joinRetry    = 200 * time.Millisecond
+	maxJoinRetry = time.Second
+)
+
+func (j *Joiner) askOne(ctx context.Context, target string, token identity.Token, request *identity.Request) (*joinpb.JoinAnswer, error) {
+	ctx, cancel := client.WithTimeout(ctx, AttemptTimeout)
+	defer cancel()
+	asked := &joinpb.JoinRequest{
+		Version: Version, Csr: request.CSR(), Address: j.address, Name: cmp.Or(j.name, j.defaultName),
+		DefaultName: j.name == "", Learner: j.learner, Executions: j.versions.Executions(),
+	}
+	options := transport.DialOptions{Socket: j.dialSocket}
+	if j.secret.IsZero() {
+		return transport.Join(ctx, target, token, asked, options)
+	}
+	return transport.Ask(ctx, target, j.secret, asked, options)
+}

@@ -1,0 +1,215 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/node/cluster"
+	"github.com/rsqld/rsqld/db/internal/node/fault"
+	"github.com/rsqld/rsqld/db/internal/node/task"
+	"github.com/rsqld/rsqld/raft"
+)
+
+// addLearner adds a member to the configuration as a learner unless the configuration already contains it. It waits for
+// the end of another change.
+func (mg *Manager) addLearner(ctx context.Context, id raft.ID) *fault.Error {
+	return mg.change(ctx, func(c raft.Configuration) (raft.Membership, bool) {
+		return raft.Membership{AddLearners: []raft.ID{id}}, !c.Member(id)
+	})
+}
+
+// change changes the configuration. wanted returns the change for the current configuration, and whether it is still
+// necessary. change waits like a write, because the entry of a configuration would end an open transaction.
+func (mg *Manager) change(ctx context.Context, wanted func(raft.Configuration) (raft.Membership, bool)) *fault.Error {
+	ctx, cancel := mg.cluster.Bounded(ctx)
+	defer cancel()
+	planned, _ := wanted(mg.replica.Status().Configuration)
+	deposes := slices.Contains(planned.Demote, mg.self.Node) || slices.Contains(planned.Remove, mg.self.Node)
+	leave, failed := mg.stores.BetweenTransactions(ctx, deposes)
+	if failed != nil {
+		return failed
+	}
+	defer leave()
+	for {
+		membership, needed := wanted(mg.replica.Status().Configuration)
+		if !needed {
+			return nil
+		}
+		err := mg.replica.Change(ctx, membership)
+		switch {
+		case err == nil:
+			return nil
+		case errors.Is(err, raft.ErrChangePending):
+			if !task.Sleep(ctx, cluster.RetryDelay) {
+				return fault.Busy("another change of the members is in progress")
+			}
+		default:
+			return mg.cluster.ProposalError(ctx, err)
+		}
+	}
+}
+
+// Promote makes a learner a voter permanently, even if it joined as a permanent learner. It refuses a learner
+// that lags (§4.2.1 of the Raft dissertation).
+func (mg *Manager) Promote(ctx context.Context, term raft.Term, id raft.ID) *fault.Error {
+	member, known := mg.cluster.Member(id)
+	switch c := mg.replica.Status().Configuration; {
+	case c.Voter(id) && !(known && member.Learner): // otherwise an earlier attempt has been interrupted here
+		return fault.Protocol("node %d is a voter already", id)
+	case !c.Member(id):
+		return fault.Protocol("node %d is not a learner yet: wait until it has joined (.nodes shows its role)", id)
+	case c.Learner(id):
+		if failed := mg.awaitCaughtUp(ctx, id); failed != nil {
+			return failed
+		}
+		if failed := mg.makeVoter(ctx, id, 0); failed != nil {
+			return failed
+		}
+	}
+	return mg.setLearner(ctx, term, id, false)
+}
+
+// Demote makes a voter a permanent learner. It stores that first, so that the leader does not promote the node
+// again immediately.
+func (mg *Manager) Demote(ctx context.Context, term raft.Term, id raft.ID) *fault.Error {
+	member, known := mg.cluster.Member(id)
+	switch c := mg.replica.Status().Configuration; {
+	case !c.Member(id):
+		return fault.Protocol("node %d is not a voter: .nodes lists the members", id)
+	case !c.Voter(id) && known && member.Learner:
+		return fault.Protocol("node %d is already a permanent learner", id)
+	case c.Voter(id):
+		if failed := mg.checkMajority(ctx, id, 0); failed != nil {
+			return failed
+		}
+	}
+	if failed := mg.setLearner(ctx, term, id, true); failed != nil {
+		return failed
+	}
+	return mg.change(ctx, func(c raft.Configuration) (raft.Membership, bool) {
+		return raft.Membership{Demote: []raft.ID{id}}, c.Voter(id)
+	})
+}
+
+// Remove removes a node from the configuration, and then from the table of members.
+func (mg *Manager) Remove(ctx context.Context, term raft.Term, id raft.ID) *fault.Error {
+	_, known := mg.cluster.Member(id)
+	if !known && !mg.replica.Status().Configuration.Member(id) {
+		return fault.Protocol("there is no node %d: .nodes lists the members", id)
+	}
+	if failed := mg.checkMajority(ctx, id, 0); failed != nil {
+		return failed
+	}
+	failed := mg.change(ctx, func(c raft.Configuration) (raft.Membership, bool) {
+		return raft.Membership{Remove: []raft.ID{id}}, c.Member(id)
+	})
+	if failed == nil {
+		mg.finishRemoval(ctx, term, id)
+	}
+	return failed
+}
+
+// Replace removes a voter and promotes a learner in one step, so that the number of voters does not change.
+func (mg *Manager) Replace(ctx context.Context, term raft.Term, old, fresh raft.ID) *fault.Error {
+	switch c := mg.replica.Status().Configuration; {
+	case old == fresh:
+		return fault.Protocol("node %d cannot replace itself: add a new node with --learner and use it as the replacement", old)
+	case c.Voter(fresh) && !c.Member(old): // an earlier attempt has been interrupted here
+	case c.Voter(fresh):
+		return fault.Protocol("node %d is a voter already: use remove for node %d", fresh, old)
+	case !c.Learner(fresh):
+		return fault.Protocol("node %d is not a learner: .nodes lists the members", fresh)
+	case !c.Voter(old):
+		return fault.Protocol("node %d is not a voter: promote node %d and remove node %d instead", old, fresh, old)
+	default:
+		failed := mg.awaitCaughtUp(ctx, fresh)
+		if failed == nil {
+			failed = mg.checkMajority(ctx, old, fresh)
+		}
+		if failed == nil {
+			failed = mg.makeVoter(ctx, fresh, old)
+		}
+		if failed != nil {
+			return failed
+		}
+	}
+	mg.finishRemoval(ctx, term, old)
+	return nil
+}
+
+// makeVoter makes a learner a voter. If instead is not 0, it removes that node in the same step.
+func (mg *Manager) makeVoter(ctx context.Context, id, instead raft.ID) *fault.Error {
+	ctx, cancel := mg.cluster.Bounded(ctx)
+	defer cancel()
+	if failed := mg.prepareVoter(ctx, id); failed != nil {
+		return failed
+	}
+	return mg.change(ctx, func(c raft.Configuration) (raft.Membership, bool) {
+		m := raft.Membership{Promote: []raft.ID{id}}
+		if instead != 0 {
+			m.Remove = []raft.ID{instead}
+		}
+		return m, c.Learner(id)
+	})
+}
+
+// prepareVoter ensures that a learner has durably stored what a voter needs: the content of the database and the
+// authority's key.
+func (mg *Manager) prepareVoter(ctx context.Context, id raft.ID) *fault.Error {
+	if len(mg.lagging(ctx, []raft.ID{id})) > 0 {
+		return fault.Protocol("node %d lags: it has all entries but has not applied them; promote it after it has caught up (.nodes shows its lag)", id)
+	}
+	return mg.trust.SendKey(ctx, id)
+}
+
+// setLearner stores whether a member is a permanent learner.
+func (mg *Manager) setLearner(ctx context.Context, term raft.Term, id raft.ID, learner bool) *fault.Error {
+	member, known := mg.cluster.Member(id)
+	if !known || member.Learner == learner {
+		return nil
+	}
+	member.Learner = learner
+	return mg.stores.Change(ctx, term, setMember(member, false))
+}
+
+// finishRemoval deletes the row of a node that is no longer in the configuration. The node is removed even if this fails,
+// for example because this leader has removed itself. The next leader repeats it (deleteRemoved).
+func (mg *Manager) finishRemoval(ctx context.Context, term raft.Term, id raft.ID) {
+	if id == mg.self.Node {
+		return
+	}
+	if failed := mg.deleteMember(ctx, term, id); failed != nil {
+		mg.log.Info("the next leader will delete the row of a removed node", "peer", id, "err", failed)
+	}
+}
+
+// deleteRemoved deletes the rows of nodes that are no longer in the configuration, if this node is the leader.
+func (mg *Manager) deleteRemoved(ctx context.Context) *fault.Error {
+	status := mg.replica.Status()
+	if status.Role != raft.Leader || status.ConfigurationIndex > status.Applied {
+		return nil
+	}
+	for _, id := range status.Configuration.Removed {
+		if failed := mg.deleteMember(ctx, status.Term, id); failed != nil {
+			return failed
+		}
+	}
+	return nil
+}
+
+// deleteMember removes a node from the table of members if the table contains it.
+func (mg *Manager) deleteMember(ctx context.Context, term raft.Term, id raft.ID) *fault.Error {
+	member, known := mg.cluster.Member(id)
+	if !known {
+		return nil
+	}
+	return mg.stores.Change(ctx, term, setMember(member, true))
+}
+
+// setMember returns the command that changes or removes a member.
+func setMember(m cluster.Member, removed bool) *commandpb.Command {
+	return &commandpb.Command{Body: &commandpb.Command_SetMember{SetMember: &commandpb.SetMember{Removed: removed,
+		Member: &commandpb.Member{Id: uint64(m.ID), Address: m.Address, Learner: m.Learner}}}}
+}

@@ -1,0 +1,129 @@
+package member
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/rsqld/rsqld/db/internal/node/cluster"
+	"github.com/rsqld/rsqld/db/internal/node/fault"
+	"github.com/rsqld/rsqld/db/internal/node/task"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/raft/replica"
+)
+
+// ProgressTimeout limits the wait of a membership change for the progress of other members. A new leader does not know
+// their progress yet, and a member needs a moment to catch up completely.
+const ProgressTimeout = time.Second
+
+// lagging returns the members of ids that do not apply all entries committed by now within ProgressTimeout. A member may
+// have an entry in its log without being able to apply it.
+func (mg *Manager) lagging(ctx context.Context, ids []raft.ID) (behind []raft.ID) {
+	ctx, cancel := context.WithTimeout(ctx, mg.cluster.AnswerTimeout(ProgressTimeout))
+	defer cancel()
+	commit := mg.replica.Status().Commit
+	reached := task.InParallel(ids, func(id raft.ID) bool { return mg.awaitApplied(ctx, id, commit) })
+	for i, id := range ids {
+		if !reached[i] {
+			behind = append(behind, id)
+		}
+	}
+	return behind
+}
+
+// awaitApplied reports whether a member applies the log up to index before ctx ends.
+func (mg *Manager) awaitApplied(ctx context.Context, id raft.ID, index raft.Index) bool {
+	for {
+		if state := mg.cluster.QueryState(ctx, id); state != nil && raft.Index(state.Applied) >= index {
+			return true
+		}
+		if !task.Sleep(ctx, cluster.PollInterval) {
+			return false
+		}
+	}
+}
+
+// awaitProgress repeats a check of the members' progress until it succeeds or ProgressTimeout has passed. It returns
+// the last result.
+func (mg *Manager) awaitProgress(ctx context.Context, check func(*raft.Status) *fault.Error) *fault.Error {
+	for begun := time.Now(); ; {
+		status := mg.replica.Status()
+		if status.Role != raft.Leader {
+			return mg.cluster.NotLeader()
+		}
+		failed := check(&status)
+		if failed == nil || time.Since(begun) > mg.cluster.AnswerTimeout(ProgressTimeout) {
+			return failed
+		}
+		if _, ended := task.Pause(ctx, cluster.PollInterval, nil); ended != nil {
+			return ended
+		}
+	}
+}
+
+// progressOf returns the leader's status of another member.
+func progressOf(status *raft.Status, id raft.ID) raft.PeerStatus {
+	for _, peer := range status.Peers {
+		if peer.ID == id {
+			return peer
+		}
+	}
+	return raft.PeerStatus{ID: id, SinceAck: math.MaxInt}
+}
+
+// lagText describes why a member does not have the complete log, and the remedy.
+func (mg *Manager) lagText(status *raft.Status, id raft.ID) string {
+	peer := progressOf(status, id)
+	switch silent := time.Duration(min(peer.SinceAck, math.MaxInt32)) * replica.Tick; {
+	case !mg.endpoint.Connected(id), silent > mg.cluster.AnswerTimeout(ProgressTimeout) && peer.Match == status.Last.Index:
+		return fmt.Sprintf("node %d does not answer: start it", id)
+	case peer.State == "snapshot" || peer.State == "stranded":
+		return fmt.Sprintf("node %d lags and will receive a snapshot: wait until it has caught up (.nodes shows its lag)", id)
+	default:
+		return fmt.Sprintf("node %d lags: it has entries up to %d of %d, %d less than the leader; wait until it has caught up (.nodes shows its lag)",
+			id, peer.Match, status.Last.Index, status.Last.Index-peer.Match)
+	}
+}
+
+// awaitCaughtUp waits until a learner has caught up. Its error contains the lag.
+func (mg *Manager) awaitCaughtUp(ctx context.Context, id raft.ID) *fault.Error {
+	return mg.awaitProgress(ctx, func(status *raft.Status) *fault.Error {
+		if progressOf(status, id).CaughtUp {
+			return nil
+		}
+		return fault.Protocol("%s", mg.lagText(status, id))
+	})
+}
+
+// checkMajority returns an error if the cluster might be unable to write after the voter leaves is removed and the node
+// comes becomes a voter. comes may be 0. A majority of the new voters must have the log and must have applied it. A
+// connection to a voter does not prove that.
+func (mg *Manager) checkMajority(ctx context.Context, leaves, comes raft.ID) *fault.Error {
+	voters := mg.replica.Status().Configuration.Voters
+	if !slices.Contains(voters, leaves) {
+		return nil
+	}
+	if len(voters) == 1 && comes == 0 {
+		return fault.Protocol("node %d is the only voter: promote another node first", leaves)
+	}
+	after := slices.DeleteFunc(append(slices.Clone(voters), comes), func(id raft.ID) bool { return id == 0 || id == leaves })
+	failed := mg.awaitProgress(ctx, func(status *raft.Status) *fault.Error {
+		behind := slices.DeleteFunc(slices.Clone(after), func(id raft.ID) bool { return id == mg.self.Node || progressOf(status, id).CaughtUp })
+		if having := len(after) - len(behind); having <= len(after)/2 {
+			return fault.Protocol("without node %d, %d of %d voters would have the log, which is not a majority: %s, or remove it first",
+				leaves, having, len(after), mg.lagText(status, behind[0]))
+		}
+		return nil
+	})
+	if failed != nil {
+		return failed
+	}
+	behind := mg.lagging(ctx, after)
+	if having := len(after) - len(behind); having <= len(after)/2 {
+		return fault.Protocol("without node %d, %d of %d voters would have applied the log, which is not a majority: wait until node %d has caught up (.nodes shows its lag)",
+			leaves, having, len(after), behind[0])
+	}
+	return nil
+}

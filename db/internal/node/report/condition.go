@@ -1,0 +1,125 @@
+package report
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rsqld/rsqld/db/archive"
+	"github.com/rsqld/rsqld/db/control"
+	"github.com/rsqld/rsqld/db/internal/node/cluster"
+	"github.com/rsqld/rsqld/db/internal/node/disk"
+	"github.com/rsqld/rsqld/db/internal/node/heal"
+	"github.com/rsqld/rsqld/db/internal/node/survey"
+	"github.com/rsqld/rsqld/raft"
+)
+
+// NotReadyRemedy is the remedy for a node that is not ready, unless a more specific one is known.
+const NotReadyRemedy = "correct this cause, for which its log has details; a node that only lags catches up by itself"
+
+// Condition describes this node for a survey of the cluster.
+func (rp *Reporter) Condition(ctx context.Context) control.Condition {
+	failed := rp.CheckReady(ctx, cluster.ReadyAge, rp.cluster.AnswerTimeout(cluster.ReadyWait))
+	status := rp.replica.Status()
+	c := control.Condition{
+		Role: cluster.RoleName(rp.self.Node, status), Version: rp.version,
+		Applied: uint64(status.Applied), Commit: uint64(status.Commit),
+		Ready: failed == nil, Findings: rp.Findings(), Archive: rp.archiveState(), Healings: rp.healings(),
+		Changing:    status.Configuration.Joint() || status.ConfigurationIndex > status.Commit,
+		Certificate: rp.keyring.Identity().Certificate.Leaf.NotAfter,
+		Connected:   []uint64{uint64(rp.self.Node)},
+		LongWrites:  rp.stores.LongWrites(),
+		Advice:      rp.stores.Advice(),
+	}
+	isReason := func(w control.Warning) bool { return strings.HasSuffix(failed.Message, w.Text) }
+	if failed != nil && !slices.ContainsFunc(c.Findings, isReason) {
+		c.Findings = append(c.Findings, survey.NotReady.Warn(failed.Message, NotReadyRemedy)...)
+	}
+	if space := rp.disk.SpaceOf(rp.self.Node); space != disk.UnknownSpace {
+		c.Free = uint64(space.Free)
+	}
+	for _, id := range status.Configuration.Members() {
+		if id != rp.self.Node && rp.endpoint.Connected(id) {
+			c.Connected = append(c.Connected, uint64(id))
+		}
+	}
+	return c
+}
+
+// AddCheck adds a source of Findings.
+func (rp *Reporter) AddCheck(check func() []control.Warning) {
+	rp.mu.Lock()
+	defer rp.mu.Unlock()
+	rp.checks = append(rp.checks, check)
+}
+
+// Findings runs the health checks that concern only this node, except that of its readiness.
+func (rp *Reporter) Findings() (found []control.Warning) {
+	add := func(c survey.Check, text, remedy string) { found = append(found, c.Warn(text, remedy)...) }
+	if work, _ := rp.databases.Applying(); work.Stalled {
+		add(survey.Stalled, fmt.Sprintf("makes no progress in applying the entries after %d", rp.replica.Applied()),
+			"check its disk; if that works, restart the node and report this fault")
+	}
+	add(survey.Disk, rp.disk.Warning(), "enlarge its disk, or delete rows or other files")
+	add(survey.Certificate, rp.keyring.Warning(), "let it reach a voter, which renews the certificate")
+	if failed := rp.clock.NotReady(); failed != nil {
+		add(survey.Clock, failed.Message, "synchronize its clock with NTP")
+	}
+	found = append(found, rp.judge.Warnings()...)
+	found = append(found, rp.keeper.Warnings()...)
+	names := slices.DeleteFunc(rp.DamagedDatabases(), func(name string) bool {
+		d, _ := rp.databases.Lookup(name)
+		return rp.judge.DoubtIn(d.ID) != nil
+	})
+	if len(names) > 0 {
+		text := "has damaged databases: " + strings.Join(names, ", ")
+		first, _ := rp.databases.Lookup(names[0])
+		if why := rp.keeper.Obstacle(first.ID); why != nil {
+			text += fmt.Sprintf("; the repair of %s has failed: %.300v", first.Name, why)
+		}
+		add(survey.Damaged, text,
+			"it fetches them from another node; if none has a copy, use `rsqld restore --database NAME FILE`")
+	}
+	rp.mu.Lock()
+	checks := rp.checks
+	rp.mu.Unlock()
+	for _, check := range checks {
+		found = append(found, check()...)
+	}
+	return found
+}
+
+// listedTime is for how long a survey lists a healing.
+const listedTime = 7 * 24 * time.Hour
+
+// healings returns the recent repairs of this node's copies.
+func (rp *Reporter) healings() (list []control.Healing) {
+	for _, in := range rp.keeper.History.Incidents() {
+		if !in.IsOpen() && in.Kind != heal.Contested && rp.clock.Now().Sub(in.Time) < listedTime {
+			list = append(list, control.Healing{Database: in.Name, Time: in.Time.UTC(), Kind: string(in.Kind),
+				Reason: in.Reason, Kept: in.Kept, Acknowledged: in.Acknowledged})
+		}
+	}
+	return list
+}
+
+// archiveState returns the state of this node's uploads, or nil if it has no archive.
+func (rp *Reporter) archiveState() *control.ArchiveState {
+	uploader := rp.uploader()
+	if uploader == nil {
+		return nil
+	}
+	s := uploader.Status()
+	state := &control.ArchiveState{Age: time.Since(s.Current).Seconds(), Waiting: s.Waiting.Seconds(),
+		RecentGap: slices.ContainsFunc(rp.incidents.Warnings(), survey.ArchiveGap.Is)}
+	if rp.replica.Status().Role == raft.Leader { // the count of a former leader is outdated
+		state.Missing, state.Accepted = s.Missing, rp.acceptsGaps()
+	}
+	if s.Err != nil {
+		state.Error, state.Conflict = s.Err.Error(), errors.Is(s.Err, archive.ErrConflict)
+	}
+	return state
+}

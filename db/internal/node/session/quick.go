@@ -1,0 +1,157 @@
+package session
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/node/measure"
+	"github.com/rsqld/rsqld/db/metric"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// quick executes a request with a single short read if this node is up to date for its level, which is the case for
+// most reads of applications. Such a read never waits, so it needs no context and no timer. quick returns the frames of the
+// answer. If it returns none, the caller must execute the request in the usual way, which also reports errors.
+//
+// The session must not run another request at the same time. quick may run on the client's own goroutine.
+func (s *Session) quick(x *sqlpb.Execute) []*sqlpb.ServerFrame {
+	if !isShort(x) || x.Id == 0 || x.InTransaction || x.MaxStalenessMs != 0 || x.SessionValues.GetDeferForeignKeys() {
+		return nil
+	}
+	if s.Role() < identity.RoleRead || s.store.IsDropped() || s.store.RefuseUnusable() != nil {
+		return nil
+	}
+	level := cmp.Or(x.Level, s.level)
+	switch level {
+	case sqlpb.Level_LEVEL_LOCAL:
+	case sqlpb.Level_LEVEL_SESSION:
+		if s.server.replica.Applied() < raft.Index(x.MinIndex) {
+			return nil
+		}
+	default:
+		return nil
+	}
+	statement := x.Statements[0]
+	piece, rest, err := s.engine.NextNow(statement.Sql)
+	if err != nil || rest != "" || piece.Class != model.Read || piece.SetsSession() || !s.noteQuick(statement.Sql) {
+		return nil
+	}
+	began := time.Now()
+	answer, values := &quickAnswer{request: x.Id}, s.engine.DecodeSessionValues(x.SessionValues)
+	args := model.NewArguments(statement)
+	row, err := args.Take(piece.Parameters, true)
+	if err != nil {
+		return nil
+	}
+	done, err := s.engine.Quick(values, piece.SQL, row, answer)
+	if err != nil {
+		return nil
+	}
+	if x.SessionValues == nil {
+		answer.done.SessionValues = values.Message()
+	}
+	took := time.Since(began)
+	s.measureStatement(x, false, metric.Use{Duration: took, Rows: int64(answer.rows.Count), Scanned: done.Scanned})
+	s.server.measured.Count(s.Relayed, measure.ReadRequest, level, 0, took)
+	return answer.end(done.Index)
+}
+
+// shortTextBytes is the maximum length of the text of a short read.
+const shortTextBytes = 4 << 10
+
+// isShort reports whether a request is probably short if it only reads.
+func isShort(x *sqlpb.Execute) bool {
+	return len(x.Statements) == 1 && len(x.Statements[0].Sql) <= shortTextBytes
+}
+
+// quickHere is quick for a client in this process. A panic ends the session and not the client's goroutine.
+func (s *Session) quickHere(x *sqlpb.Execute) (answer []*sqlpb.ServerFrame) {
+	defer func() {
+		if value := recover(); value != nil {
+			s.panicked(value)
+		}
+	}()
+	return s.quick(x)
+}
+
+// quickAnswer is the answer to a read. It implements read.Sink. It contains its frames, so that most answers need only one
+// allocation for them.
+type quickAnswer struct {
+	request uint64
+	frames  [3]sqlpb.ServerFrame
+	list    [3]*sqlpb.ServerFrame // the used part of frames
+	count   int
+
+	columns   columnsMessage
+	rowsFrame sqlpb.ServerFrame_Rows
+	rows      sqlpb.Rows
+	doneFrame sqlpb.ServerFrame_Done
+	done      sqlpb.Done
+}
+
+// add returns the next frame.
+func (a *quickAnswer) add() *sqlpb.ServerFrame {
+	frame := &a.frames[a.count]
+	a.list[a.count] = frame
+	a.count++
+	return frame
+}
+
+// Columns implements read.Sink.
+func (a *quickAnswer) Columns(columns []model.Column) error {
+	a.add().Frame = a.columns.set(a.request, columns)
+	return nil
+}
+
+// Row implements read.Sink.
+func (a *quickAnswer) Row(packed []byte) error {
+	a.rows.Packed = append(a.rows.Packed, packed...)
+	a.rows.Count++
+	return nil
+}
+
+// AllRows replaces the calls of Row in a quick read.
+func (a *quickAnswer) AllRows(packed []byte, count int) {
+	a.rows.Packed, a.rows.Count = packed, uint32(count)
+}
+
+// end returns all frames of the answer. index is the index of an entry that the read has seen.
+func (a *quickAnswer) end(index raft.Index) []*sqlpb.ServerFrame {
+	if a.rows.Count > 0 {
+		a.rows.Id, a.rowsFrame.Rows = a.request, &a.rows
+		a.add().Frame = &a.rowsFrame
+	}
+	a.done.Id, a.done.Index, a.doneFrame.Done = a.request, uint64(index), &a.done
+	a.add().Frame = &a.doneFrame
+	return a.list[:a.count]
+}
+
+// columnsMessage is a message with the columns, which precedes the rows.
+type columnsMessage struct {
+	frame   sqlpb.ServerFrame_Columns
+	message sqlpb.Columns
+}
+
+func (m *columnsMessage) set(request uint64, columns []model.Column) *sqlpb.ServerFrame_Columns {
+	memory := make([]sqlpb.Column, len(columns))
+	m.message.Id, m.message.Columns, m.frame.Columns = request, make([]*sqlpb.Column, len(columns)), &m.message
+	for i, c := range columns {
+		memory[i].Name, memory[i].DeclaredType, memory[i].Inferred = c.Name, c.DeclaredType, c.Inferred
+		m.message.Columns[i] = &memory[i]
+	}
+	return &m.frame
+}
+
+// noteQuick stores the statement for the list of sessions. It returns false if a request runs or a transaction is open.
+func (s *Session) noteQuick(statement string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.running() || s.transacting {
+		return false
+	}
+	s.statement = statement
+	return true
+}

@@ -1,0 +1,75 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rsqld/rsqld/db/internal/node/cluster"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// relay is a session of this node on the leader on behalf of a client of this node, with the same session ID, user
+// and database.
+type relay struct {
+	leader raft.ID
+	stream *transport.Stream
+	out    sync.Mutex // guards the sending half of stream
+	// reason is why this node closed the relay, if it did. Only the first reason is stored.
+	reason atomic.Pointer[error]
+}
+
+// Reasons why this node closes a relay.
+var (
+	errReplaced = errors.New("it is no longer the leader")
+	errSilent   = errors.New("it did not confirm the cancellation of the request")
+)
+
+// relayGrace is how long a leader may take to answer a cancelled request before its relay is closed.
+const relayGrace = 200 * time.Millisecond
+
+func (r *relay) close() { r.stream.Close() }
+
+// abandon closes the relay and stores the reason.
+func (r *relay) abandon(why error) {
+	r.reason.CompareAndSwap(nil, &why)
+	r.close()
+}
+
+// send sends a frame immediately.
+func (r *relay) send(frame *sqlpb.ClientFrame) error {
+	r.out.Lock()
+	defer r.out.Unlock()
+	return cluster.SendAndFlush(r.stream, frame)
+}
+
+// relayTo returns the session's relay to leader, and opens it if necessary. If it returns an error, no request has been
+// sent.
+func (s *Session) relayTo(ctx context.Context, leader raft.ID) (*relay, error) {
+	if r := s.relay.Load(); r != nil && r.leader == leader && r.stream.Context().Err() == nil {
+		return r, nil
+	}
+	s.dropRelay()
+	ctx, cancel := s.server.cluster.WhileLeads(ctx, leader)
+	defer cancel()
+	stream, err := s.server.cluster.OpenRelay(ctx, leader, &sqlpb.Hello{
+		Version: cluster.ProtocolVersion, Session: s.id[:], Level: s.level, Client: s.client,
+		OnBehalf: s.Account.Wire(), Database: s.database.Name, DatabaseId: new(uint64(s.database.ID)),
+	})
+	if err != nil {
+		return nil, err
+	}
+	r := &relay{leader: leader, stream: stream}
+	s.relay.Store(r)
+	return r, nil
+}
+
+func (s *Session) dropRelay() {
+	if r := s.relay.Swap(nil); r != nil {
+		r.close()
+	}
+}

@@ -1,0 +1,227 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/node/cluster"
+	"github.com/rsqld/rsqld/db/internal/node/fault"
+	"github.com/rsqld/rsqld/db/internal/node/task"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/raft/replica"
+	"github.com/rsqld/rsqld/transport"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// UpgraderConfig contains what an Upgrader depends on.
+type UpgraderConfig struct {
+	Cluster   *cluster.Cluster
+	Endpoint  *transport.Endpoint
+	Databases *engine.Set
+	Log       *slog.Logger
+	Replica   *replica.Replica
+	Self      datadir.Node
+	Stores    *Stores
+	Versions  cluster.Versions
+}
+
+// Upgrader changes the execution version of the databases when all members contain the next one.
+type Upgrader struct {
+	cluster   *cluster.Cluster
+	endpoint  *transport.Endpoint
+	databases *engine.Set
+	engine    *engine.Engine
+	log       *slog.Logger
+	replica   *replica.Replica
+	self      datadir.Node
+	stores    *Stores
+	versions  cluster.Versions
+}
+
+// NewUpgrader returns an Upgrader. It starts no goroutine.
+func NewUpgrader(c UpgraderConfig) *Upgrader {
+	return &Upgrader{
+		cluster: c.Cluster, endpoint: c.Endpoint, databases: c.Databases, engine: c.Databases.Default(), log: c.Log,
+		replica: c.Replica, self: c.Self, stores: c.Stores, versions: c.Versions,
+	}
+}
+
+// A program contains the newest execution version and earlier ones (model.Versions). While the nodes are replaced one
+// by one, all of them execute entries with the previous version. When all members contain the next version, the leader
+// proposes SetExecution. With the setting cluster.upgrade=manual, an administrator does this (rsqld upgrade).
+
+// upgradeInterval is the interval at which the leader checks whether all members contain the next version.
+const upgradeInterval = time.Second / 2
+
+// Run changes the execution version when all members are ready, until the node closes.
+func (ug *Upgrader) Run(ctx context.Context) {
+	logged := ""
+	for task.Sleep(ctx, transport.UntilNext(upgradeInterval)) {
+		applied := ug.replica.Applied()
+		next, exists := ug.variant(ug.engine.Execution() + 1)
+		if !exists {
+			_ = ug.replica.WaitApplied(ctx, applied+1) // after an error, sleep ends the loop
+		}
+		if !exists || ug.engine.ManualUpgrade() || ug.replica.Status().Role != raft.Leader || len(ug.lackingVersion(next)) > 0 {
+			continue
+		}
+		if ug.awaitsRepair() {
+			continue
+		}
+		_, term, _ := ug.replica.Leader()
+		if failed := ug.setExecution(ctx, term, next); failed != nil && failed.Error() != logged && ctx.Err() == nil {
+			logged = failed.Error()
+			ug.log.Info("could not change the execution version yet", "version", next.Number, "err", failed)
+		}
+	}
+}
+
+// awaitsRepair reports whether this node may still repair a database from its log, which it cannot across a change of
+// the version.
+func (ug *Upgrader) awaitsRepair() bool {
+	return slices.ContainsFunc(ug.databases.DamagedDatabases(), func(d model.Database) bool {
+		outage := ug.databases.Outage(d.ID)
+		return outage != nil && !outage.Lost
+	})
+}
+
+// variant returns a version in the form that this cluster uses, if the program contains it.
+func (ug *Upgrader) variant(number uint32) (_ model.Version, exists bool) {
+	v, exists := ug.versions.Number(number)
+	if inUse, err := ug.engine.VersionInUse(); err == nil { // a change of the version does not need the one in use
+		v = model.VariantLike(v, inUse)
+	}
+	return v, exists
+}
+
+// ExecutionInUse returns the execution version that the cluster uses, with this node's fingerprint.
+func (ug *Upgrader) ExecutionInUse() *sqlpb.Execution {
+	inUse, _ := ug.variant(ug.engine.Execution()) // the leader contains it
+	return inUse.Execution()
+}
+
+// lackingVersion returns the members that are not connected or cannot execute a version as this node does.
+func (ug *Upgrader) lackingVersion(v model.Version) []string {
+	want := v.Execution()
+	return ug.membersWithout(func(x *sqlpb.Execution) bool { return proto.Equal(x, want) })
+}
+
+// membersWithout returns the members whose programs contain no execution version for which has returns true.
+func (ug *Upgrader) membersWithout(has func(*sqlpb.Execution) bool) (names []string) {
+	for _, m := range ug.cluster.Members() {
+		executions := ug.versions.Executions()
+		if m.ID != ug.self.Node {
+			executions = ug.endpoint.Executions(m.ID)
+		}
+		if !slices.ContainsFunc(executions, has) {
+			names = append(names, fmt.Sprintf("node %d", m.ID))
+		}
+	}
+	return names
+}
+
+// Warning describes an upgrade that is not finished, or returns "". It is also correct on a node whose program does not
+// contain the next version.
+func (ug *Upgrader) Warning() string {
+	next := ug.engine.Execution() + 1
+	without := ug.membersWithout(func(x *sqlpb.Execution) bool { return x.Version == next })
+	all := len(ug.cluster.Members())
+	switch {
+	case next == 1 || len(without) == all:
+		return ""
+	case len(without) > 0:
+		return fmt.Sprintf("upgrade: %d of %d nodes contain execution version %d; missing: %s", all-len(without), all, next, strings.Join(without, ", "))
+	}
+	return fmt.Sprintf("upgrade: %d of %d nodes contain execution version %d; `rsqld upgrade` changes to it", all, all, next)
+}
+
+// ProgramVersion returns the version of a member's program. During an upgrade it includes the newest execution version that
+// the program contains.
+func (ug *Upgrader) ProgramVersion(id raft.ID, version string) string {
+	executions := ug.versions.Executions()
+	if id != ug.self.Node {
+		executions = ug.endpoint.Executions(id)
+	}
+	if len(executions) == 0 || ug.Warning() == "" {
+		return version
+	}
+	return fmt.Sprintf("%v+%d", version, executions[len(executions)-1].Version)
+}
+
+// Change changes to the next execution version, or back to the previous one, and returns it.
+func (ug *Upgrader) Change(ctx context.Context, term raft.Term, back bool) (model.Version, *fault.Error) {
+	inUse := ug.engine.Execution()
+	target := inUse + 1
+	if back {
+		target = inUse - 1
+	}
+	v, exists := ug.variant(target)
+	var lacking []string
+	if exists {
+		lacking = ug.lackingVersion(v)
+	} else { // the leader may be the last node with the old program
+		lacking = ug.membersWithout(func(x *sqlpb.Execution) bool { return x.Version == target })
+	}
+	switch {
+	case exists:
+	case back:
+		return v, fault.Protocol("this program does not contain execution version %d: only a released program contains versions with an earlier SQLite", target)
+	case len(lacking) == len(ug.cluster.Members()):
+		return v, fault.Protocol("execution version %d is in use, and this program contains no newer one: install a newer rsqld on all nodes", inUse)
+	}
+	if len(lacking) > 0 && back {
+		return v, fault.Protocol("the way back needs all nodes: start %s, with a program that contains execution version %d", strings.Join(lacking, ", "), target)
+	}
+	if len(lacking) > 0 {
+		return v, fault.Protocol("not all nodes are connected and contain execution version %d: start the new program on %s", target, strings.Join(lacking, ", "))
+	}
+	return v, ug.setExecution(ctx, term, v)
+}
+
+// setExecution proposes another execution version after the end of the open transactions. Before a change to an earlier
+// version it checks that this version can read the schemas.
+func (ug *Upgrader) setExecution(ctx context.Context, term raft.Term, v model.Version) *fault.Error {
+	ctx, cancel := ug.cluster.Bounded(ctx)
+	defer cancel()
+	release, failed := ug.stores.Quiesce(ctx)
+	if failed != nil {
+		return failed
+	}
+	defer release()
+	if v.Number < ug.engine.Execution() {
+		if failed := ug.checkSchemas(ctx, v); failed != nil {
+			return failed
+		}
+	}
+	_, failed = fault.Succeeded(ug.stores.Submit(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetExecution{
+		SetExecution: &commandpb.SetExecution{Execution: v.Execution()}}}))
+	return failed
+}
+
+// checkSchemas returns an error if a version cannot read the schema of a database.
+func (ug *Upgrader) checkSchemas(ctx context.Context, v model.Version) *fault.Error {
+	for _, d := range ug.databases.Databases() {
+		e, err := ug.databases.Engine(d.ID)
+		if err == nil {
+			err = e.CheckSchema(ctx, v)
+		}
+		switch {
+		case err == nil:
+		case d.ID == model.DefaultID:
+			return fault.Protocol("%v; change or drop it first", err)
+		default:
+			return fault.Protocol("database %q: %v; change or drop it first", d.Name, err)
+		}
+	}
+	return nil
+}
