@@ -7,7 +7,6 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
-	"github.com/rsqld/rsqld/db/internal/node/pipe"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -32,8 +31,8 @@ func (o *Output) sendLarge(row []byte) error {
 	o.extraTime = time.Duration(len(row)/slowestClient) * time.Second
 	defer func() { o.extraTime = 0 }()
 	err := o.sendPacked(row, 1, true)
-	if own, is := o.session.stream.(*pipe.NodeEnd); is && own.Limited() {
-		for i := 0; i <= pipe.MaxAnswers && err == nil; i++ {
+	if own, is := o.session.stream.(*nodeEnd); is && own.reserve != nil {
+		for i := 0; i <= maxAnswers && err == nil; i++ {
 			err = o.sendPacked(nil, 0, true)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/rsqld/rsqld/db/internal/node/pipe"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -25,7 +24,7 @@ func (sv *Server) AnnounceMembers() {
 	}
 	sv.announced = roster
 	for _, s := range sv.open.all() {
-		if _, local := s.stream.(*pipe.NodeEnd); !local && !s.Relayed {
+		if _, local := s.stream.(*nodeEnd); !local && !s.Relayed {
 			s.announce()
 		}
 	}

@@ -5,14 +5,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/rsqld/rsqld/db/internal/node/pipe"
 	"github.com/rsqld/rsqld/transport/wire"
 )
 
 // The session of a client that does not read a backup or the change feed ends.
 func TestReceiveTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, end := pipe.New(nil, nil)
+		_, end := newPipe(nil, nil)
 		o, began := Output{session: &Session{stream: end}, bounded: true}, time.Now()
 		var err error
 		for err == nil {

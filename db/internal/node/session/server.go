@@ -13,7 +13,6 @@ import (
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/internal/node/measure"
-	"github.com/rsqld/rsqld/db/internal/node/pipe"
 	"github.com/rsqld/rsqld/db/internal/node/store"
 	"github.com/rsqld/rsqld/db/internal/node/task"
 	"github.com/rsqld/rsqld/db/internal/share"
@@ -121,8 +120,9 @@ func (sv *Server) serve(ctx context.Context, s *Session) {
 	sv.open.add(s)
 	s.auditLogin(nil)
 	defer sv.open.remove(s)
-	if own, is := s.stream.(*pipe.NodeEnd); is {
-		own.SetQuick(s.quickHere) // the client sends no request before it receives the Welcome
+	if own, is := s.stream.(*nodeEnd); is {
+		quick := s.quickHere
+		own.quick.Store(&quick) // the client sends no request before it receives the Welcome
 	}
 	s.Send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Welcome{Welcome: sv.welcome(s)}})
 	<-s.turn
@@ -166,7 +166,7 @@ type Local struct {
 
 // OpenLocal opens a session for a client in this process.
 func (sv *Server) OpenLocal(c Local) (driver.Stream, error) {
-	client, node := pipe.New(sv.life.Context().Done(), c.Reserve)
+	client, node := newPipe(sv.life.Context().Done(), c.Reserve)
 	s := &Session{stream: node, limits: c.Limits, principal: c.Principal, remote: c.Remote}
 	if s.limits == nil {
 		s.limits = unlimited{}
@@ -175,7 +175,7 @@ func (sv *Server) OpenLocal(c Local) (driver.Stream, error) {
 		if c.Leave != nil {
 			defer c.Leave()
 		}
-		defer node.Finish()
+		defer node.end(io.EOF)
 		sv.serve(node.Context(), s)
 	})
 	if !started {

@@ -1,4 +1,4 @@
-package pipe
+package session
 
 import (
 	"context"
@@ -11,15 +11,15 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// ClientEnd is a driver.Stream.
-type ClientEnd struct {
+// clientEnd is a driver.Stream.
+type clientEnd struct {
 	*pipe
 	out []*sqlpb.ClientFrame // guarded by the caller, which does not send concurrently
 	in  []*sqlpb.ServerFrame // received from answers; owned by the receiving goroutine
 }
 
 // Send implements driver.Stream.
-func (c *ClientEnd) Send(m proto.Message) error {
+func (c *clientEnd) Send(m proto.Message) error {
 	if err := c.ctx.Err(); err != nil {
 		return context.Cause(c.ctx)
 	}
@@ -35,7 +35,7 @@ func (c *ClientEnd) Send(m proto.Message) error {
 }
 
 // Answer implements driver.Answerer.
-func (c *ClientEnd) Answer(x *sqlpb.Execute) bool {
+func (c *clientEnd) Answer(x *sqlpb.Execute) bool {
 	quick := c.quick.Load()
 	if quick == nil || len(c.in) > 0 || c.ctx.Err() != nil {
 		return false
@@ -45,7 +45,7 @@ func (c *ClientEnd) Answer(x *sqlpb.Execute) bool {
 }
 
 // Flush implements driver.Stream.
-func (c *ClientEnd) Flush() error {
+func (c *clientEnd) Flush() error {
 	for _, frame := range c.out {
 		select {
 		case c.requests <- frame:
@@ -59,7 +59,7 @@ func (c *ClientEnd) Flush() error {
 }
 
 // Recv implements driver.Stream. It returns all frames that were sent before the session ended.
-func (c *ClientEnd) Recv(m proto.Message) error {
+func (c *clientEnd) Recv(m proto.Message) error {
 	frame, is := m.(*sqlpb.ServerFrame)
 	if !is {
 		return fmt.Errorf("a client cannot receive a %T", m)
@@ -86,10 +86,10 @@ func (c *ClientEnd) Recv(m proto.Message) error {
 }
 
 // Err implements driver.Stream.
-func (c *ClientEnd) Err() error { return context.Cause(c.ctx) }
+func (c *clientEnd) Err() error { return context.Cause(c.ctx) }
 
 // Close implements driver.Stream.
-func (c *ClientEnd) Close() error {
+func (c *clientEnd) Close() error {
 	c.end(transport.ErrClosed)
 	return nil
 }

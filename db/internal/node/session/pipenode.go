@@ -1,4 +1,4 @@
-package pipe
+package session
 
 import (
 	"bytes"
@@ -16,8 +16,8 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// NodeEnd is the node's end of a pipe. It implements session.Stream.
-type NodeEnd struct {
+// nodeEnd is the node's end of a pipe. It implements Stream.
+type nodeEnd struct {
 	*pipe
 	// reserve takes memory for a received frame of a number of bytes, or is nil if the memory is not limited.
 	reserve  func(ctx context.Context, bytes int) error
@@ -26,8 +26,8 @@ type NodeEnd struct {
 	bytes    int // of rows in gathered
 }
 
-// Send implements session.Stream.
-func (n *NodeEnd) Send(m proto.Message) error {
+// Send implements Stream.
+func (n *nodeEnd) Send(m proto.Message) error {
 	frame, is := m.(*sqlpb.ServerFrame)
 	if !is {
 		return fmt.Errorf("a node cannot send a %T", m)
@@ -46,8 +46,8 @@ func (n *NodeEnd) Send(m proto.Message) error {
 	return n.flush()
 }
 
-// Flush implements session.Stream.
-func (n *NodeEnd) Flush() error {
+// Flush implements Stream.
+func (n *nodeEnd) Flush() error {
 	n.sending.Lock()
 	defer n.sending.Unlock()
 	return n.flush()
@@ -57,7 +57,7 @@ func (n *NodeEnd) Flush() error {
 const closeGrace = 500 * time.Millisecond
 
 // flush sends the buffered frames to the client. It waits while answers is full.
-func (n *NodeEnd) flush() error {
+func (n *nodeEnd) flush() error {
 	if len(n.gathered) == 0 {
 		return nil
 	}
@@ -79,8 +79,8 @@ func (n *NodeEnd) flush() error {
 	}
 }
 
-// Recv implements session.Stream. It returns io.EOF after the client has called Close.
-func (n *NodeEnd) Recv(m proto.Message) error {
+// Recv implements Stream. It returns io.EOF after the client has called Close.
+func (n *nodeEnd) Recv(m proto.Message) error {
 	frame, is := m.(*sqlpb.ClientFrame)
 	if !is {
 		return fmt.Errorf("a node cannot receive a %T", m)
@@ -102,16 +102,7 @@ func (n *NodeEnd) Recv(m proto.Message) error {
 	}
 }
 
-// Cancel implements session.Stream.
-func (n *NodeEnd) Cancel(code uint32) {
+// Cancel implements Stream.
+func (n *nodeEnd) Cancel(code uint32) {
 	n.end(fmt.Errorf("the node closed the session with code %d", code))
 }
-
-// Finish ends the session after its last frame.
-func (n *NodeEnd) Finish() { n.end(io.EOF) }
-
-// SetQuick lets the client answer short reads on its own goroutine. quick returns nil for a request that must be sent.
-func (n *NodeEnd) SetQuick(quick func(*sqlpb.Execute) []*sqlpb.ServerFrame) { n.quick.Store(&quick) }
-
-// Limited reports whether the client's memory counts as that of the node.
-func (n *NodeEnd) Limited() bool { return n.reserve != nil }

@@ -1,4 +1,4 @@
-package pipe
+package session
 
 import (
 	"context"
@@ -17,7 +17,7 @@ type pipe struct {
 	// requests contains frames of the client: a request, and a Cancel, a Ping or the request after a Begin.
 	requests chan *sqlpb.ClientFrame
 	// answers contains the frames of each flush of the node. The node waits when its client has not received
-	// MaxAnswers flushes.
+	// maxAnswers flushes.
 	answers chan []*sqlpb.ServerFrame
 	// closing is closed when the node closes. After that the node receives no frames, but can still send.
 	closing <-chan struct{}
@@ -28,17 +28,21 @@ type pipe struct {
 
 const (
 	maxRequests = 2
-	MaxAnswers  = 4
+	maxAnswers  = 4
 	// flushBytes is the number of buffered bytes of rows at which the node flushes automatically.
 	flushBytes = 64 << 10
 )
 
-// New returns both ends of a session. closing is closed when the node closes. reserve takes memory for a request, or is nil
-// if the memory is not limited.
-func New(closing <-chan struct{}, reserve func(ctx context.Context, bytes int) error) (*ClientEnd, *NodeEnd) {
-	p := &pipe{requests: make(chan *sqlpb.ClientFrame, maxRequests), answers: make(chan []*sqlpb.ServerFrame, MaxAnswers), closing: closing}
+// newPipe returns both ends of a session. closing is closed when the node closes. reserve takes memory for a request,
+// or is nil if the memory is not limited.
+func newPipe(closing <-chan struct{}, reserve func(ctx context.Context, bytes int) error) (*clientEnd, *nodeEnd) {
+	p := &pipe{
+		requests: make(chan *sqlpb.ClientFrame, maxRequests),
+		answers:  make(chan []*sqlpb.ServerFrame, maxAnswers),
+		closing:  closing,
+	}
 	p.ctx, p.end = context.WithCancelCause(context.Background())
-	return &ClientEnd{pipe: p}, &NodeEnd{pipe: p, reserve: reserve}
+	return &clientEnd{pipe: p}, &nodeEnd{pipe: p, reserve: reserve}
 }
 
 // Context ends when one of the ends is closed.
