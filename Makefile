@@ -62,7 +62,7 @@ test: lint unit ## Run the static checks and the short tests of all packages
 
 # Many tests wait for timeouts, so more of them run than there are processors. The longest packages begin first, so that none
 # runs alone at the end. Linking takes a sixth of the time, so bin/tests keeps the programs (1 GB). GOGC is that of a node.
-LONGEST := ./db $(PROCESS) ./testcluster/whole ./db/internal/engine ./transport ./testcluster/internal/oracle ./testcluster ./db/sqlite
+LONGEST := ./testcluster/nodes $(PROCESS) ./testcluster/whole ./db/internal/engine ./transport ./testcluster/internal/oracle ./testcluster ./db/sqlite
 # The last elements of these paths must differ, because they name the programs.
 TESTED = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PACKAGES))
 unit: export GOGC = 400
@@ -158,7 +158,7 @@ kubernetes: build ## Run the manifest and its guide with the API server and the 
 # With several processors, the timers of a testing/synctest bubble crash the detector (go.dev/issue/78156). It also finds races on one.
 RACE_FLAGS := -race -cpu 1 -gcflags=all=-d=checkptr=0 '-gcflags=modernc.org/...=-race=false -d=checkptr=0' \
 	-gcflags=modernc.org/sqlite=-d=checkptr=0
-CONCURRENT := ./testcluster/whole ./db ./testcluster ./transport/... ./db/httpapi/... ./db/archive/... ./db/driver/... \
+CONCURRENT := ./testcluster/whole ./testcluster/nodes ./db ./testcluster ./transport/... ./db/httpapi/... ./db/archive/... ./db/driver/... \
 	./db/internal/... ./db/changes ./db/memory ./db/watch ./raft/replica ./snapshot
 race race-fast: export CGO_ENABLED = 1
 race race-fast: export GOGC = 400

@@ -1,48 +1,56 @@
 package db_test
 
 import (
+	"context"
 	"errors"
-	"fmt"
+	"strings"
+	"sync"
 	"testing"
 
-	"github.com/rsqld/rsqld/transport/identity"
-	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/driver"
 )
 
-// A closing node completes the requests and the transactions that have begun. It refuses all others, and clients send them
-// to other nodes.
-func TestCloseCompletesRequests(t *testing.T) {
-	t.Parallel()
+// Concurrent and repeated calls of Close wait for the first one and return its result. The directory is then unlocked,
+// and Err returns nil.
+func TestCloseTwice(t *testing.T) {
 	dir := t.TempDir()
 	n := openNode(t, dir)
-	mustRun(t, open(t, n, dir), "create table t(a)")
-	transaction, script, idle := greeted(t, n, dir), greeted(t, n, dir), greeted(t, n, dir)
-	transaction.begin(&sqlpb.Begin{}).well(t, isOpen)
-	transaction.in("insert into t values(1)").well(t, isOpen)
-	script.execute(&sqlpb.Execute{}, "insert into t values(3); insert into t values(4)") // waits for the transaction
-	awaitRunning(script)
-	closed := make(chan struct{})
-	go func() {
-		defer close(closed)
-		closeNode(t, n)
-	}()
-	eventually(t, "waiting for the node to refuse sessions", func() error {
-		r := dialRaw(t, n, credential(t, dir, identity.RoleAdmin))
-		r.hello(&sqlpb.Hello{Version: 1})
-		if r.next().GetError().GetClass() != sqlpb.Class_CLASS_SHUTTING_DOWN {
-			return errors.New("it accepts them")
-		}
-		return nil
-	})
-	transaction.in("insert into t values(2)").well(t, isOpen)
-	idle.execute(&sqlpb.Execute{Seq: 1}, "insert into t values(5)")
-	idle.answer().fails(t, sqlpb.Class_CLASS_SHUTTING_DOWN, sqlpb.Retry_RETRY_SAME, 0, "connect to another")
-	transaction.commit(1).well(t, isNone)
-	if a := script.answer(); a.err != nil {
-		t.Errorf("the request that waited: %v", a.err)
+	var closing sync.WaitGroup
+	for range 3 {
+		closing.Go(func() {
+			closeNode(t, n)
+			again, err := db.Open(t.Context(), db.Config{Data: dir, Listen: "127.0.0.1:0"})
+			if errors.Is(err, db.ErrInUse) && strings.Contains(err.Error(), "--data") {
+				return // another goroutine has opened it
+			}
+			if err != nil {
+				t.Errorf("opening after Close returned: %v", err)
+				return
+			}
+			closeNode(t, again)
+		})
 	}
-	<-closed
-	if got := mustRun(t, open(t, openNode(t, dir), dir), "select group_concat(a) from t"); fmt.Sprint(got) != "[[1,2,3,4]]" {
-		t.Errorf("the table contains %v", got)
+	closing.Wait()
+	select {
+	case <-n.Done():
+	default:
+		t.Error("the channel Done is not closed after Close")
+	}
+	if err := n.Err(); err != nil {
+		t.Errorf("after Close Err is %v", err)
+	}
+}
+
+// Requests of a session fail with ErrUnreachable after its node was closed.
+func TestSessionOfAClosedNode(t *testing.T) {
+	dir := t.TempDir()
+	n := openNode(t, dir)
+	conn := open(t, n, dir)
+	closeNode(t, n)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	if _, err := conn.Execute(ctx, driver.Request{SQL: "create table t(x)"}); !errors.Is(err, driver.ErrUnreachable) {
+		t.Errorf("a write on a closed node returns %v", err)
 	}
 }

@@ -53,7 +53,7 @@ func TestConnector(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	lines, err := control(t, conn, "sessions")
+	lines, err := rowsOf(conn.Control(t.Context(), "sessions"))
 	if all := strings.Join(lines, "\n"); err != nil || !strings.Contains(all, "embedded") || !strings.Contains(all, n.Address()) {
 		t.Errorf("sessions: %s, %v", all, err)
 	}
@@ -181,7 +181,7 @@ func TestConnectorAfterTheEnd(t *testing.T) {
 	mustRun(t, conn, "insert into t values(1)")
 	closeNode(t, n)
 	for range 2 {
-		_, err = run(t, conn, driver.Request{SQL: "insert into t values(2)"})
+		_, err = rowsOf(conn.Execute(t.Context(), driver.Request{SQL: "insert into t values(2)"}))
 		if !errors.Is(err, driver.ErrUnreachable) && !errors.Is(err, driver.ErrShuttingDown) || errors.Is(err, driver.ErrOutcomeUnknown) {
 			t.Errorf("after the node was closed: %v", err)
 		}

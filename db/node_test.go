@@ -1,20 +1,17 @@
 package db_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // A node founds a cluster, executes writes and reads at every level, and has all data after a restart.
@@ -33,71 +30,6 @@ func TestSingleNode(t *testing.T) {
 		t.Errorf("after a restart the node is %d %q of cluster %x, but it was %d of %x", again.ID(), again.Name(), again.Cluster(), n.ID(), n.Cluster())
 	}
 	expect(t, open(t, again, dir), driver.Request{SQL: "select x, y from t order by x", Level: driver.LevelStrong}, "[[1 a] [2 b]]")
-}
-
-// Concurrent and repeated calls of Close wait for the first one and return its result. The directory is then unlocked,
-// and Err returns nil.
-func TestCloseTwice(t *testing.T) {
-	dir := t.TempDir()
-	n := openNode(t, dir)
-	var closing sync.WaitGroup
-	for range 3 {
-		closing.Go(func() {
-			closeNode(t, n)
-			again, err := db.Open(t.Context(), db.Config{Data: dir, Listen: "127.0.0.1:0"})
-			if errors.Is(err, db.ErrInUse) && strings.Contains(err.Error(), "--data") {
-				return // another goroutine has opened it
-			}
-			if err != nil {
-				t.Errorf("opening after Close returned: %v", err)
-				return
-			}
-			closeNode(t, again)
-		})
-	}
-	closing.Wait()
-	select {
-	case <-n.Done():
-	default:
-		t.Error("the channel Done is not closed after Close")
-	}
-	if err := n.Err(); err != nil {
-		t.Errorf("after Close Err is %v", err)
-	}
-}
-
-// Close ends a running request with the class SHUTTING_DOWN, and sends an idle session an error that permits it to
-// repeat later requests on another node.
-func TestCloseWhileSessionsRun(t *testing.T) {
-	dir := t.TempDir()
-	n := openNode(t, dir)
-	busy, idle := greeted(t, n, dir), greeted(t, n, dir)
-	busy.execute(&sqlpb.Execute{}, endless)
-	awaitRunning(busy)
-	closed := make(chan struct{})
-	go func() {
-		defer close(closed)
-		closeNode(t, n)
-	}()
-	if a := busy.answer(); a.err.GetClass() != sqlpb.Class_CLASS_SHUTTING_DOWN || a.err.Id != busy.id {
-		t.Errorf("the running request ends with %v", a.err)
-	}
-	if f := idle.next().GetError(); f.GetId() != 0 || f.GetClass() != sqlpb.Class_CLASS_SHUTTING_DOWN || f.Retry != sqlpb.Retry_RETRY_SAME {
-		t.Errorf("the idle session receives %v", f)
-	}
-	<-closed
-}
-
-// endless is a read that never ends.
-const endless = "with recursive c(x) as (select 1 union all select x + 1 from c) select count(*) from c"
-
-// awaitRunning returns when the session has received the last request: it processes frames in order.
-func awaitRunning(r *raw) {
-	r.Helper()
-	r.ping(99)
-	if frame := r.next(); frame.GetPong().GetId() != 99 {
-		r.Fatalf("the answer to a ping during a request is %v", frame)
-	}
 }
 
 // If Open fails, it releases the lock, the port and Config.PacketConn.
@@ -162,20 +94,6 @@ func TestOpenErrorsReleaseEverything(t *testing.T) {
 	}
 }
 
-// Open detects a port that is in use before it creates anything in the directory.
-func TestBusyPort(t *testing.T) {
-	n := openNode(t, t.TempDir())
-	dir := t.TempDir()
-	_, err := db.Open(t.Context(), db.Config{Data: dir, Listen: n.Address()})
-	if err == nil || !strings.Contains(err.Error(), n.Address()) {
-		t.Fatalf("a busy port gives %v", err)
-	}
-	entries, err := os.ReadDir(dir)
-	if err != nil || len(entries) > 1 {
-		t.Errorf("the directory contains %v, %v", entries, err)
-	}
-}
-
 // Open removes the files of an incomplete initialization and creates a new node.
 func TestTorso(t *testing.T) {
 	dir := t.TempDir()
@@ -184,19 +102,6 @@ func TestTorso(t *testing.T) {
 	}
 	n := openNode(t, dir)
 	expect(t, open(t, n, dir), driver.Request{SQL: "select 1"}, "[[1]]")
-}
-
-// Requests of a session fail with ErrUnreachable after its node was closed.
-func TestSessionOfAClosedNode(t *testing.T) {
-	dir := t.TempDir()
-	n := openNode(t, dir)
-	conn := open(t, n, dir)
-	closeNode(t, n)
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	if _, err := conn.Execute(ctx, driver.Request{SQL: "create table t(x)"}); !errors.Is(err, driver.ErrUnreachable) {
-		t.Errorf("a write on a closed node returns %v", err)
-	}
 }
 
 func write(t *testing.T, name, content string) {

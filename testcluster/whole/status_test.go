@@ -39,7 +39,7 @@ func (c *Cluster) warningsAt(n *Node) (text string) {
 	return text
 }
 
-// statusCauses are faults of the disks of three nodes, of which n1 leads and is asked. TestHealthChecks of package db
+// statusCauses are faults of the disks of three nodes, of which n1 leads and is asked. TestHealthChecks of package nodes
 // has the other faults.
 var statusCauses = []struct {
 	says string

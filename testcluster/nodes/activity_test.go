@@ -1,0 +1,125 @@
+package nodes_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/rsqld/rsqld/db"
+	typed "github.com/rsqld/rsqld/db/control"
+	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/testcluster/whole"
+)
+
+type listedSession struct {
+	ID               string `column:"id"`
+	State            string `column:"state"`
+	Statement        string `column:"statement"`
+	WaitsFor         string `column:"waits_for"`
+	BlockedBy        string `column:"blocked_by"`
+	BlockerStatement string `column:"blocker_statement"`
+}
+
+type listedStatement struct {
+	Statement string `column:"statement"`
+	Scanned   int64  `column:"scanned,null"`
+	Plan      string `column:"plan,optional"`
+}
+
+// rowWith returns the only row of a verb that contains a text.
+func rowWith[T any](t *testing.T, conn *driver.Conn, text, verb string, args ...string) T {
+	t.Helper()
+	all, err := typed.Query[T](t.Context(), typed.New(conn.Control), verb, args...)
+	noError(t, err)
+	found := slices.DeleteFunc(slices.Clone(all), func(row T) bool { return !strings.Contains(fmt.Sprint(row), text) })
+	if len(found) != 1 {
+		t.Fatalf("%d rows of %s contain %q: %+v", len(found), verb, text, all)
+	}
+	return found[0]
+}
+
+func TestSessionsShowWaits(t *testing.T) {
+	t.Parallel()
+	o := whole.Options{Configure: func(_ int, config *db.Config) { config.TransactionIdle = time.Minute }}
+	withCluster(t, o, func(t *testing.T, c *cluster) {
+		first, second := (c.leader()+1)%3, (c.leader()+2)%3
+		holder, waiter, operator := c.open(first), c.open(second), c.open(c.leader())
+		mustRun(t, holder, "create table t(a)")
+		mustRun(t, holder, "begin immediate")
+		mustRun(t, holder, "delete from t")
+		done := make(chan error, 1)
+		insert := func() {
+			_, err := run(t, waiter, driver.Request{SQL: "insert into t values(1)"})
+			done <- err
+		}
+		go insert()
+		time.Sleep(100 * time.Millisecond)
+		blocker := rowWith[listedSession](t, operator, "idle in a transaction", "sessions")
+		got := rowWith[listedSession](t, operator, "insert into", "sessions")
+		if got.WaitsFor != "write lock" || got.BlockedBy != blocker.ID || got.BlockerStatement != "delete from t" {
+			t.Errorf("behind %+v, the writer is %+v", blocker, got)
+		}
+		mustControl(t, operator, "cancel", got.BlockedBy)
+		noError(t, <-done)
+
+		const endless = "with recursive n(i) as (select 1 union all select i+1 from n) select zeroblob(100000) from n"
+		unread, err := waiter.Execute(t.Context(), driver.Request{SQL: endless})
+		noError(t, err)
+		time.Sleep(time.Second)
+		if got := rowWith[listedSession](t, operator, "recursive", "sessions"); got.WaitsFor != "client" {
+			t.Errorf("with unread rows, the reader is %+v", got)
+		}
+		noError(t, unread.Close())
+
+		absent := c.nodes[first].Status().Name + " did not answer"
+		c.nodes[first].kill()
+		rowWith[listedSession](t, operator, absent, "sessions")
+		rowWith[listedStatement](t, operator, absent, "statements")
+		rowWith[listedStatement](t, operator, absent, "plans")
+	})
+}
+
+func TestTopExplainsMissingIndex(t *testing.T) {
+	t.Parallel()
+	withCluster(t, whole.Options{Nodes: 2}, func(t *testing.T, c *cluster) {
+		conn, operator := c.open(1), c.open(0)
+		mustRun(t, conn, `create table customer(id integer primary key); create table card(id integer primary key references customer);
+			create table item(code, owner references customer);
+			with recursive n(i) as (select 1 union all select i+1 from n limit 100000) insert into item(code) select i from n`)
+		lookups := []string{"select owner from item where code = ", "delete from item where code = -", "select code from item where code = "}
+		check := func(wantScanned int64, wantPlan string) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			for _, sql := range []string{lookups[0] + "7", lookups[1] + "7", "begin immediate", lookups[2] + "7", "commit"} {
+				mustRun(t, conn, sql)
+			}
+			for _, text := range lookups {
+				listed := rowWith[listedStatement](t, operator, text, "statements", "30s")
+				explained := rowWith[listedStatement](t, operator, text, "plans", "30s")
+				if listed.Scanned != wantScanned || explained.Scanned != wantScanned || !strings.Contains(explained.Plan, wantPlan) {
+					t.Errorf("got %+v and %+v, want %d rows and %q", listed, explained, wantScanned, wantPlan)
+				}
+			}
+		}
+		check(99999, "SCAN item  <- may read all rows") // as "Fullscan Steps" of sqlite3
+		mustRun(t, conn, "create index by_code on item(code)")
+		check(0, "INDEX by_code")
+		if got := rowWith[listedStatement](t, operator, lookups[0], "statements"); got.Scanned != 99999 {
+			t.Errorf("since the start: %+v", got)
+		}
+		if got := rowWith[listedStatement](t, operator, "foreign key", "plans"); !strings.HasSuffix(got.Statement, `"item"("owner")`) {
+			t.Errorf("the foreign key is %+v", got)
+		}
+		time.Sleep(time.Minute)
+		mustRun(t, conn, "select name from sqlite_schema")
+		rowWith[listedStatement](t, operator, "SCAN sqlite_schema", "plans", "30s")
+		mustRun(t, conn, "insert into customer select max(code) from item")
+		mustRun(t, conn, "insert into item values(1, 100000)")
+		rowWith[listedStatement](t, operator, "SEARCH item", "plans", "30s")
+		if got := rowWith[listedStatement](t, operator, "into item values", "plans", "30s"); got.Plan != "" {
+			t.Errorf("an insert of values has the plan %q", got.Plan)
+		}
+	})
+}
