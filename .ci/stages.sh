@@ -10,7 +10,7 @@ stage() {
 	shift
 	echo "== $name: make $*"
 	mkdir -p bin
-	: >bin/repeat # the Makefile adds a command for each test that fails
+	: >bin/repeat # the runner of the Makefile adds a command for each test that fails
 	if ! make --no-print-directory "$@"; then
 		result=FAILED
 		failed=1

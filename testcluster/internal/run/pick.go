@@ -2,42 +2,15 @@ package main
 
 import (
 	_ "embed"
-	"errors"
 	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 )
 
-func main() {
-	err := run(os.Args[1:])
-	if exit, is := errors.AsType[*exec.ExitError](err); is && exit.Exited() {
-		os.Exit(exit.ExitCode())
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "pick:", err)
-		os.Exit(2)
-	}
-}
-
-// run starts the program of a package's tests. The working directory is that of the package.
-func run(args []string) error {
-	if len(args) < 2 {
-		return errors.New("usage: go test -exec 'pick long|seeded|fast' PACKAGES")
-	}
-	dir, err := os.Getwd()
-	if err != nil {
-		return err
-	}
-	selection, err := flagFor(args[0], dir)
-	if err != nil {
-		return err
-	}
-	// The selection comes first, so that the same flag on the command line overrides it.
-	tests := exec.Command(args[1], append([]string{selection}, args[2:]...)...)
-	tests.Stdout, tests.Stderr = os.Stdout, os.Stderr
-	return tests.Run()
+// marks has an expression for each kind that only some packages have. It matches a test file of those packages.
+var marks = map[string]string{
+	"long":   `testing\.Short`,
+	"seeded": `flag\.\w+\("seed"`,
 }
 
 // flagFor returns the flag that selects the tests of a kind in the package in dir.

@@ -1,0 +1,116 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// test is the job that runs go test.
+func test(args []string) error {
+	o, err := parseOptions(args, os.Getenv("PKG"), os.Getenv("RUN"))
+	if err != nil {
+		return err
+	}
+	packages, err := o.packages()
+	if err != nil {
+		return err
+	}
+	runs, err := o.plan(packages)
+	if err != nil {
+		return err
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	results := "bin/" + o.target + ".json"
+	failed := o.report(results, func(events io.Writer) error { return o.execute(ctx, runs, events) })
+	if ctx.Err() != nil {
+		return errors.Join(context.Cause(ctx), failed)
+	}
+	failures, passed, err := judge(results, packages)
+	switch {
+	case failures != nil:
+		return errors.Join(failed, recordRepeats(o.target, failures))
+	case failed == nil && err == nil && !passed:
+		return errors.New("no test ran: check PKG and RUN, and whether this target skips the test")
+	}
+	return errors.Join(failed, err)
+}
+
+// report stores the events that produce writes, and shows them with one gotestsum for all runs.
+func (o *options) report(results string, produce func(events io.Writer) error) (err error) {
+	if err := os.MkdirAll("bin", 0o777); err != nil {
+		return err
+	}
+	file, err := os.Create(results)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	format := "pkgname"
+	if slices.Contains(o.flags, "-v") {
+		format = "standard-verbose"
+	}
+	words := strings.Fields(o.printer + " --format=" + format +
+		" --format-hide-empty-pkg --hide-summary=skipped --raw-command cat")
+	printer := command(".", words[0], words[1:]...)
+	printer.Stdout = os.Stdout
+	input, err := printer.StdinPipe()
+	if err != nil {
+		return err
+	}
+	if err := printer.Start(); err != nil {
+		return err
+	}
+	return errors.Join(produce(io.MultiWriter(file, input)), input.Close(), printer.Wait())
+}
+
+// execute does all runs, also after one has failed, and removes their temporary files.
+func (o *options) execute(ctx context.Context, runs [][]string, events io.Writer) (err error) {
+	disk, err := makeScratch(os.TempDir())
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, removeScratch(disk)) }()
+	l := o.launcher
+	l.files = disk
+	if o.memory && memoryHasRoom() {
+		if l.files, err = makeScratch(memory); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, removeScratch(l.files)) }()
+	}
+	// `make lint` runs vet, and a program without debugging information is linked sooner.
+	common := []string{"test", "-json", "-vet=off", "-ldflags=-s -w", "-count=1"}
+	if l.kind != "" || l.entries > 0 || l.files != disk {
+		through, err := l.asFlag()
+		if err != nil {
+			return err
+		}
+		common = append(common, through)
+	}
+	for _, own := range runs {
+		if ctx.Err() != nil {
+			break
+		}
+		// The command stays in the process group of make, so Ctrl-C also reaches the tests and their nodes.
+		c := command(o.dir, "go", slices.Concat(common, o.flags, own, o.testFlags)...)
+		c.Env, c.Stdout = append(c.Environ(), "TMPDIR="+disk, "RSQLD_TEST_DISK="+disk), events
+		if err := c.Start(); err != nil {
+			return err
+		}
+		// After an interrupt, go test starts no further package. The signal fails only if the command has ended.
+		forget := context.AfterFunc(ctx, func() { _ = c.Process.Signal(os.Interrupt) })
+		if failure := c.Wait(); failure != nil {
+			err = fmt.Errorf("go test: %w", failure)
+		}
+		forget()
+	}
+	return err
+}
