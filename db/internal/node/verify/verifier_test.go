@@ -2,13 +2,21 @@ package verify
 
 import (
 	"context"
+	"log/slog"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/internal/node/task"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/raft/replica"
+	"github.com/rsqld/rsqld/raft/wal"
 )
 
 // awaitHash waits as long as a member makes progress, however slow, and stallTimeout longer. If a member makes no
@@ -91,5 +99,60 @@ func TestAwaitHashIsCancelled(t *testing.T) {
 	})
 	if h.Hash != "" || h.Why != fault.Ended(ctx).Error() {
 		t.Errorf("got %+v", h)
+	}
+}
+
+// alone is a transport without peers.
+type alone struct{}
+
+func (alone) Send(raft.Message) {}
+
+// idleVerifier returns the Verifier of a node that has applied one entry, and receives no more.
+func idleVerifier(t *testing.T) *Verifier {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	log := slog.New(slog.DiscardHandler)
+	databases, err := engine.OpenSet(engine.Config{Dir: filepath.Join(t.TempDir(), "db"), Logger: log})
+	check(err)
+	t.Cleanup(func() { check(databases.Close()) })
+	options := wal.Options{Dir: t.TempDir(), Cluster: [16]byte{1}, Node: 1}
+	empty, err := wal.Create(options)
+	check(err)
+	r, err := replica.Open(replica.Config{ID: 1, WAL: empty, Machine: databases, Transport: alone{}, Logger: log})
+	check(err)
+	t.Cleanup(func() { check(r.Close()) })
+	_, err = databases.Apply([]raft.Entry{{ID: raft.EntryID{Term: 1, Index: 1}, Kind: raft.EntryNoop}})
+	check(err)
+	return &Verifier{databases: databases, replica: r, cluster: cluster.New(cluster.Config{Databases: databases})}
+}
+
+// A node reports immediately that it will have no hash if it is quarantined or had applied the entry before the
+// verification was known to it. Otherwise it reports its progress.
+func TestHashing(t *testing.T) {
+	vf := idleVerifier(t)
+	ask := func(index raft.Index) Hashing {
+		t.Helper()
+		h, failed := vf.Progress(t.Context(), "0102030405060708", index)
+		if failed != nil {
+			t.Fatal(failed)
+		}
+		return h
+	}
+	if h := ask(1); !strings.Contains(h.Why, "verify again") || h.Hash != "" {
+		t.Errorf("a verification from before the start: %+v", h)
+	}
+	if h := ask(2); h != (Hashing{Rows: -1, Applied: 1}) {
+		t.Errorf("an entry that is not applied yet: %+v", h)
+	}
+	if _, failed := vf.Progress(t.Context(), "no digits", 1); failed == nil {
+		t.Error("an invalid ID is accepted")
+	}
+	vf.databases.Quarantine(vf.databases.Chain(), datadir.Quarantine{Index: 1, Mine: "0a"})
+	if h := ask(2); !strings.Contains(h.Why, "quarantined") || !strings.Contains(h.Why, "unknown which node is right") {
+		t.Errorf("a quarantined node: %+v", h)
 	}
 }

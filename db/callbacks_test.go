@@ -12,6 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/node/admin"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
@@ -19,6 +23,7 @@ import (
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/transport/wire/joinpb"
 	"github.com/rsqld/rsqld/transport/wire/peerpb"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -229,4 +234,101 @@ func pairOfNodes(t *testing.T, learner bool) (first *Node, second string) {
 		t.Fatal(fmt.Errorf("closing the second node: %w", err))
 	}
 	return first, second
+}
+
+// The leader checks the binding itself, because the node that relays a session may be behind.
+func TestBindingOfRelayedSession(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	const steady = 2 * time.Second // a busy machine causes no election
+	leader := openUnitWith(t, Config{Data: dir, ElectionTimeout: steady})
+	member := openUnitWith(t, Config{Data: t.TempDir(), Name: "second", ElectionTimeout: steady,
+		Join: []string{leader.address}, Token: "@" + filepath.Join(dir, "join-token")})
+	if failed := member.progress.AwaitNewest(t.Context()); failed != nil {
+		t.Fatal(failed)
+	}
+	_, term, _ := leader.replica.Leader()
+	if failed := leader.stores.Change(t.Context(), term, &commandpb.Command{Body: &commandpb.Command_SetUser{SetUser: &commandpb.SetUser{
+		Action: commandpb.SetUser_ACTION_CREATE, User: &commandpb.User{Name: "ann", Role: model.RoleAdmin, Database: model.DefaultDatabase}}}}); failed != nil {
+		t.Fatal(failed)
+	}
+	for _, verb := range []string{"user", "database", "token", "sessions_here", "top_here", "watch", "trace", "reads"} {
+		stream, err := member.endpoint.Relay(t.Context(), leader.self.Node)
+		if err != nil {
+			t.Fatal(err)
+		}
+		hello := &sqlpb.Hello{Version: cluster.ProtocolVersion, OnBehalf: &sqlpb.Principal{Name: "ann", Issued: math.MaxInt64}}
+		if err := exchange(stream, hello, request(verb, "")); err == nil || !strings.Contains(err.Error(), "ann is bound") {
+			t.Errorf("%s: %v", verb, err)
+		}
+		stream.Close()
+	}
+}
+
+// FuzzJoinRequest sends arbitrary join requests without a valid proof. The node refuses all of them and admits no member.
+func FuzzJoinRequest(f *testing.F) {
+	n := openUnit(f)
+	for _, r := range []*joinpb.JoinRequest{
+		{}, {Version: 1, Renew: 1, Csr: []byte{0x30, 0}},
+		{Version: 1, TokenId: make([]byte, 8), Proof: make([]byte, 64), Csr: []byte{0x30, 0}, Address: "127.0.0.1:1", Name: "n2", Executions: n.versions.Executions()},
+	} {
+		encoded, err := proto.Marshal(r)
+		if err != nil {
+			f.Fatal(err)
+		}
+		f.Add(encoded)
+	}
+	f.Fuzz(func(t *testing.T, encoded []byte) {
+		request := new(joinpb.JoinRequest)
+		if proto.Unmarshal(encoded, request) != nil {
+			return // package wire refuses the frame
+		}
+		if answer := n.members.ServeJoin(t.Context(), request, make([]byte, 32)); answer.Error == "" || len(answer.Certificate) > 0 {
+			t.Errorf("the answer to %v is %v", request, answer)
+		}
+		if members := n.replica.Status().Configuration.Members(); len(members) != 1 {
+			t.Errorf("the members are %v", members)
+		}
+	})
+}
+
+// FuzzFirstFrame opens sessions without a valid credential and sends arbitrary first frames. The node must refuse all
+// of them.
+func FuzzFirstFrame(f *testing.F) {
+	n := openUnit(f)
+	token, err := identity.NewUserToken("nobody", n.keyring.Identity().CA)
+	if err != nil {
+		f.Fatal(err)
+	}
+	for _, frame := range []*sqlpb.ClientFrame{
+		{}, {Frame: &sqlpb.ClientFrame_Hello{Hello: &sqlpb.Hello{Version: 1, Token: token.Secret()}}},
+		{Frame: &sqlpb.ClientFrame_Hello{Hello: &sqlpb.Hello{Version: 1, OnBehalf: &sqlpb.Principal{Name: "admin", Role: sqlpb.Role_ROLE_ADMIN}}}},
+		{Frame: &sqlpb.ClientFrame_Execute{Execute: &sqlpb.Execute{Id: 1, Statements: []*sqlpb.Statement{{Sql: "select 1"}}}}},
+	} {
+		encoded, err := proto.Marshal(frame)
+		if err != nil {
+			f.Fatal(err)
+		}
+		f.Add(encoded)
+	}
+	f.Fuzz(func(t *testing.T, encoded []byte) {
+		frame := new(sqlpb.ClientFrame)
+		if proto.Unmarshal(encoded, frame) != nil {
+			return // covered by FuzzReadFrame of package wire
+		}
+		stream, err := transport.DialSQL(t.Context(), n.Address(), token.Credential(), transport.SessionOptions{})
+		if err != nil {
+			return // the node limits connections
+		}
+		defer stream.Close()
+		if stream.Send(frame) != nil || stream.Flush() != nil {
+			return
+		}
+		answer := new(sqlpb.ServerFrame)
+		for stream.Recv(answer) == nil {
+			if answer.GetError() == nil {
+				t.Errorf("the answer to %v is %v", frame, answer)
+			}
+		}
+	})
 }
