@@ -1,14 +1,10 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
-	"slices"
-	"strings"
 	"sync"
 	"time"
-	"unicode/utf8"
 
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/datadir"
@@ -140,20 +136,9 @@ type caller struct {
 
 // control executes a Control and returns its last frame.
 func (c *caller) control(ctx context.Context, request *sqlpb.Control) *sqlpb.ServerFrame {
-	v, known := Verbs[request.Verb]
-	args := wire.ControlArgs(request)
-	switch {
-	case !known || v.peers && !c.session.Relayed:
-		return fault.Frame(request.Id, fault.Protocol("%.64q is not a command of this node", request.Verb))
-	case c.bound && !v.bound:
-		return fault.Frame(request.Id, fault.Denied("this command concerns the whole cluster, but %s is bound to the database %q: use a user without a database",
-			c.session.Account.Name, c.session.Database().Name))
-	case c.session.Role() < v.Role && !(v.Learner && c.session.Account.Own && c.session.Role() > 0):
-		return fault.Frame(request.Id, c.roleError(request.Verb, v))
-	case len(args) < v.Minimum || len(args) > v.maximum:
-		return fault.Frame(request.Id, fault.Protocol("%s takes %d to %d arguments, not %d", request.Verb, v.Minimum, v.maximum, len(args)))
-	case !v.bytes && slices.ContainsFunc(args, func(arg string) bool { return !utf8.ValidString(arg) }):
-		return fault.Frame(request.Id, fault.Protocol("the arguments of %s must be valid UTF-8", request.Verb))
+	v, failed := c.rights().permit(request.Verb, wire.ControlArgs(request))
+	if failed != nil {
+		return fault.Frame(request.Id, failed)
 	}
 	if v.leader && c.session.InTransaction() {
 		return c.session.ErrorFrame(request.Id, fault.Protocol("%s cannot run inside a transaction: commit it or roll it back first", request.Verb))
@@ -167,7 +152,7 @@ func (c *caller) control(ctx context.Context, request *sqlpb.Control) *sqlpb.Ser
 		return last
 	}
 	var last *sqlpb.ServerFrame
-	failed := c.session.AtLeader(ctx, func(leader raft.ID, term raft.Term) (failed *fault.Error) {
+	failed = c.session.AtLeader(ctx, func(leader raft.ID, term raft.Term) (failed *fault.Error) {
 		last, failed = c.runOnLeader(ctx, v, request, leader, term)
 		return failed
 	})
@@ -175,22 +160,6 @@ func (c *caller) control(ctx context.Context, request *sqlpb.Control) *sqlpb.Ser
 		return fault.Frame(request.Id, failed)
 	}
 	return last
-}
-
-// roleError returns the error for a role that does not suffice. If the user's role would suffice, and only the learner
-// to which the client is connected limits it, the error permits a retry on another node, unless the verb concerns the
-// learner itself.
-func (c *caller) roleError(name string, v verb) *fault.Error {
-	role, needed := c.session.Role(), v.Role
-	if user, err := c.admin.access.UserRole(&c.session.Account); err == nil && user >= needed {
-		refused := fault.Denied("%s needs role %s, but node %d is a learner, through which clients have at most role %s (cluster.learner_role): connect to a voter",
-			name, needed, cmp.Or(c.session.Account.Member, c.admin.self.Node), role)
-		if v.leader || c.session.Relayed {
-			refused.Retry = sqlpb.Retry_RETRY_SAME
-		}
-		return refused
-	}
-	return fault.Denied("%s needs role %s, but %s has role %s", name, needed, c.session.Account.Name, role)
 }
 
 // runOnLeader executes a verb on the leader, which may be this node, and returns its last frame.
@@ -237,37 +206,4 @@ func (c *caller) runHere(
 		last = c.session.Answer(request.Id)(t, nil)
 	}
 	return last, nil
-}
-
-// Audited reports whether the audit log contains the verb.
-func (v verb) Audited() bool { return v.audited }
-
-// onlyLists reports whether the action of an audited verb changes nothing.
-func onlyLists(verb string, args []string) bool {
-	return (verb == "user" || verb == "token") && len(args) > 0 && (args[0] == "list" || args[0] == "tokens")
-}
-
-// subjectOf returns the names in the arguments of an audited verb.
-func subjectOf(verb string, args []string) string {
-	switch verb {
-	case "rotate", "restore_user":
-		return args[0]
-	case "user":
-		names := slices.Clone(args[:min(2, len(args))])
-		for _, option := range args[len(names):] {
-			if strings.HasPrefix(option, "database=") || args[0] == "revoke" && !strings.HasSuffix(option, "=") {
-				names = append(names, option)
-			}
-		}
-		return strings.Join(names, " ")
-	case "set":
-		names := slices.Clone(args)
-		for i, arg := range names {
-			names[i], _, _ = strings.Cut(arg, "=")
-		}
-		return strings.Join(names, " ")
-	case "backup", "restore", "dump", "predecessors":
-		return ""
-	}
-	return strings.Join(args, " ")
 }

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
-	"github.com/rsqld/rsqld/db/internal/share"
 )
 
 // Arguments that are accepted have a valid name and the number that they spell, and never drop the default database.
@@ -32,32 +32,33 @@ func FuzzDatabaseRequest(f *testing.F) {
 	})
 }
 
-// The copies of one database delay no other, and no bound user can prevent the backup of an unbound administrator.
-func TestExportSlots(t *testing.T) {
-	slots := newExportSlots()
-	var release func()
-	for id := range model.DatabaseID(maxSharedExports) {
-		slot := exportSlot{database: id, admin: true, bound: true}
-		if release, _ = slots.take(slot); release == nil {
-			t.Fatalf("database %d has no slot", id)
+func TestDatabaseArguments(t *testing.T) {
+	for line, want := range map[string]control.DatabaseOptions{
+		"create shop":                          {},
+		"create shop from=default max_bytes=5": {From: "default", MaxBytes: 5},
+		"drop shop id=7":                       {ID: 7},
+		"limit shop 5":                         {MaxBytes: 5},
+		"limit default 0":                      {},
+	} {
+		words := strings.Fields(line)
+		if got, err := parseDatabaseRequest(words); err != nil || got != (databaseRequest{words[0], words[1], want}) {
+			t.Errorf("%s: got %+v, %v", line, got, err)
 		}
-		if _, failed := slots.take(slot); failed == nil {
-			t.Errorf("the slot of database %d was taken twice", id)
+	}
+	for line, says := range map[string]string{
+		"create":                 "create NAME",
+		"create ../a":            `"../a"`,
+		"create a from=../b":     `"../b"`,
+		"create a from=b from=c": `"from=c" is not valid`,
+		"create a max_bytes=1GB": "with a whole number",
+		"limit shop":             "limit NAME BYTES",
+		"limit shop -1":          "with a whole number",
+		"drop shop id=0":         `"id=0" is not valid`,
+		"drop default":           "cannot be dropped",
+		"list":                   "the command databases",
+	} {
+		if _, err := parseDatabaseRequest(strings.Fields(line)); err == nil || !strings.Contains(err.Error(), says) {
+			t.Errorf("%s: got %v, want %s", line, err, says)
 		}
-	}
-	if _, failed := slots.take(exportSlot{database: 100}); failed == nil {
-		t.Error("the limit of the node does not apply")
-	}
-	other, failed := slots.take(exportSlot{database: 1, user: share.NewUser("blog", "blog"), admin: true, bound: true})
-	if failed != nil {
-		t.Fatalf("the first one of another user: %v", failed)
-	}
-	other()
-	if _, failed := slots.take(exportSlot{database: 1, admin: true}); failed != nil {
-		t.Errorf("an unbound administrator: %v", failed)
-	}
-	release()
-	if _, failed := slots.take(exportSlot{database: 100}); failed != nil {
-		t.Errorf("after a release: %v", failed)
 	}
 }

@@ -47,12 +47,19 @@ func (c *caller) token(ctx context.Context, term raft.Term, args []string) (*ses
 	case len(args) == 2 && args[0] == "revoke":
 		return c.revokeToken(ctx, term, args[1])
 	}
-	minted := &commandpb.MintToken{Uses: 1, Maker: c.session.Account.Name}
-	lifetime := time.Duration(0)
+	minted, lifetime, err := parseTokenOptions(args)
+	if err != nil {
+		return nil, fault.Protocol("%v", err)
+	}
+	minted.Maker = c.session.Account.Name
+	return c.mintToken(ctx, term, minted, lifetime)
+}
+
+// parseTokenOptions returns the kind of a new token, and its lifetime or 0.
+func parseTokenOptions(args []string) (minted *commandpb.MintToken, lifetime time.Duration, err error) {
+	minted = &commandpb.MintToken{Uses: 1}
 	for _, arg := range args {
-		key, value, _ := strings.Cut(arg, "=")
-		var err error
-		switch {
+		switch key, value, _ := strings.Cut(arg, "="); {
 		case arg == "learner":
 			minted.Learner = true
 		case arg == "rotate":
@@ -62,13 +69,13 @@ func (c *caller) token(ctx context.Context, term raft.Term, args []string) (*ses
 		case key == "ttl":
 			lifetime, err = control.ParseLifetime(value)
 		default:
-			err = fmt.Errorf("the arguments of token are list, revoke ID, or the options learner, rotate and ttl=DURATION")
+			err = errors.New("the arguments of token are list, revoke ID, or the options learner, rotate and ttl=DURATION")
 		}
 		if err != nil {
-			return nil, fault.Protocol("%v", err)
+			return nil, 0, err
 		}
 	}
-	return c.mintToken(ctx, term, minted, lifetime)
+	return minted, lifetime, nil
 }
 
 // mintToken creates a token with a lifetime, or the default if it is 0. The cluster does not store the token, so the
