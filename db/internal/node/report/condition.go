@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/disk"
+	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/internal/node/heal"
 	"github.com/rsqld/rsqld/db/internal/node/survey"
 	"github.com/rsqld/rsqld/raft"
@@ -27,16 +28,13 @@ func (rp *Reporter) Condition(ctx context.Context) control.Condition {
 	c := control.Condition{
 		Role: cluster.RoleName(rp.self.Node, status), Version: rp.version,
 		Applied: uint64(status.Applied), Commit: uint64(status.Commit),
-		Ready: failed == nil, Findings: rp.Findings(), Archive: rp.archiveState(), Healings: rp.healings(),
+		Ready: failed == nil, Findings: withReason(rp.Findings(), failed), Archive: rp.archiveState(),
+		Healings:    healings(rp.keeper.History.Incidents(), rp.clock.Now()),
 		Changing:    status.Configuration.Joint() || status.ConfigurationIndex > status.Commit,
 		Certificate: rp.keyring.Identity().Certificate.Leaf.NotAfter,
 		Connected:   []uint64{uint64(rp.self.Node)},
 		LongWrites:  rp.stores.LongWrites(),
 		Advice:      rp.stores.Advice(),
-	}
-	isReason := func(w control.Warning) bool { return strings.HasSuffix(failed.Message, w.Text) }
-	if failed != nil && !slices.ContainsFunc(c.Findings, isReason) {
-		c.Findings = append(c.Findings, survey.NotReady.Warn(failed.Message, NotReadyRemedy)...)
 	}
 	if space := rp.disk.SpaceOf(rp.self.Node); space != disk.UnknownSpace {
 		c.Free = uint64(space.Free)
@@ -47,6 +45,15 @@ func (rp *Reporter) Condition(ctx context.Context) control.Condition {
 		}
 	}
 	return c
+}
+
+// withReason adds why the node is not ready, unless it is ready or one of the findings says so.
+func withReason(found []control.Warning, notReady *fault.Error) []control.Warning {
+	isReason := func(w control.Warning) bool { return strings.HasSuffix(notReady.Message, w.Text) }
+	if notReady == nil || slices.ContainsFunc(found, isReason) {
+		return found
+	}
+	return append(found, survey.NotReady.Warn(notReady.Message, NotReadyRemedy)...)
 }
 
 // AddCheck adds a source of Findings.
@@ -96,9 +103,9 @@ func (rp *Reporter) Findings() (found []control.Warning) {
 const listedTime = 7 * 24 * time.Hour
 
 // healings returns the recent repairs of this node's copies.
-func (rp *Reporter) healings() (list []control.Healing) {
-	for _, in := range rp.keeper.History.Incidents() {
-		if !in.IsOpen() && in.Kind != heal.Contested && rp.clock.Now().Sub(in.Time) < listedTime {
+func healings(history []heal.Incident, now time.Time) (list []control.Healing) {
+	for _, in := range history {
+		if !in.IsOpen() && in.Kind != heal.Contested && now.Sub(in.Time) < listedTime {
 			list = append(list, control.Healing{Database: in.Name, Time: in.Time.UTC(), Kind: string(in.Kind),
 				Reason: in.Reason, Kept: in.Kept, Acknowledged: in.Acknowledged})
 		}

@@ -60,14 +60,14 @@ func (rp *Reporter) databaseMetrics() []metric.Family {
 const busiest = 20
 
 // loadMetrics returns the metrics of the databases that have taken the most time on this node.
-func (rp *Reporter) loadMetrics() []metric.Family {
+func loadMetrics(all []model.Database, work map[model.DatabaseID]measure.Work) []metric.Family {
 	counter := func(name, help string) metric.Family {
 		return metric.Family{Name: name, Kind: metric.Counter, Labels: []string{"database"}, Help: help}
 	}
 	seconds := counter("rsqld_database_seconds_total", fmt.Sprintf("Time in which this node has executed requests, for the %d databases with the most.", busiest))
 	reads := counter("rsqld_database_reads_total", "Reads that this node has executed in these databases.")
 	writes := counter("rsqld_database_writes_total", "Writes that this node has executed in these databases as the leader.")
-	work, all := rp.stores.Work(), slices.Clone(rp.databases.Databases())
+	all = slices.Clone(all)
 	slices.SortStableFunc(all, func(a, b model.Database) int { return cmp.Compare(work[b.ID].Time, work[a.ID].Time) })
 	for _, d := range all[:min(len(all), busiest)] {
 		w, labels := work[d.ID], []string{d.Name}

@@ -14,15 +14,30 @@ import (
 
 // Metrics returns the metrics of requests, the log and the storage.
 func (rp *Reporter) Metrics() []metric.Family {
-	return slices.Concat(rp.workMetrics(), rp.raftMetrics(), rp.storageMetrics(), rp.databaseMetrics(), rp.loadMetrics(), rp.verifyMetrics())
+	return slices.Concat(rp.workMetrics(), rp.raftMetrics(), rp.storageMetrics(), rp.databaseMetrics(),
+		loadMetrics(rp.databases.Databases(), rp.stores.Work()), rp.verifyMetrics())
 }
 
 // workMetrics returns the metrics of requests and sessions.
 func (rp *Reporter) workMetrics() []metric.Family {
 	m, counters := rp.measured, rp.endpoint.Counters()
-	requests := metric.Family{Name: "rsqld_requests_total", Kind: metric.Counter, Labels: []string{"type", "level", "result"},
-		Help: "Requests of the clients of this node."}
-	durations := metric.Family{Name: "rsqld_request_duration_seconds", Kind: metric.Distributed, Labels: []string{"type"},
+	requests, durations := requestMetrics(m)
+	return []metric.Family{
+		requests, durations, rp.longWrites(),
+		measure.Counter("rsqld_slow_statements_total", "Statements that took at least as long as --slow.", float64(m.Slow.Load())),
+		measure.Histogram("rsqld_write_wait_seconds", "Time that writes waited for transactions and other writers on this node.", m.Waits.Seconds()),
+		measure.Counter("rsqld_transaction_conflicts_total", "Concurrent transactions that failed on this leader because another writer changed their results.", float64(m.Conflicts.Load())),
+		measure.Gauge("rsqld_sessions", "Open sessions, including those that other nodes relay.", float64(rp.sessions.Count())),
+		measure.Counter("rsqld_refused_sessions_total", "Sessions, connections and join requests that exceeded a limit.", float64(counters.TurnedAway)),
+	}
+}
+
+// requestMetrics returns the numbers and the durations of requests. Numbers that are 0 have no value.
+func requestMetrics(m *measure.Counters) (requests, durations metric.Family) {
+	requests = metric.Family{Name: "rsqld_requests_total", Kind: metric.Counter,
+		Labels: []string{"type", "level", "result"},
+		Help:   "Requests of the clients of this node."}
+	durations = metric.Family{Name: "rsqld_request_duration_seconds", Kind: metric.Distributed, Labels: []string{"type"},
 		Help: "Duration of the requests of the clients of this node."}
 	for kind, name := range measure.RequestNames {
 		durations.Values = append(durations.Values, metric.Value{Labels: []string{name}, Distribution: m.Durations[kind].Seconds()})
@@ -35,14 +50,7 @@ func (rp *Reporter) workMetrics() []metric.Family {
 			}
 		}
 	}
-	return []metric.Family{
-		requests, durations, rp.longWrites(),
-		measure.Counter("rsqld_slow_statements_total", "Statements that took at least as long as --slow.", float64(m.Slow.Load())),
-		measure.Histogram("rsqld_write_wait_seconds", "Time that writes waited for transactions and other writers on this node.", m.Waits.Seconds()),
-		measure.Counter("rsqld_transaction_conflicts_total", "Concurrent transactions that failed on this leader because another writer changed their results.", float64(m.Conflicts.Load())),
-		measure.Gauge("rsqld_sessions", "Open sessions, including those that other nodes relay.", float64(rp.sessions.Count())),
-		measure.Counter("rsqld_refused_sessions_total", "Sessions, connections and join requests that exceeded a limit.", float64(counters.TurnedAway)),
-	}
+	return requests, durations
 }
 
 // longWrites returns the metric of what has become of the long writes on this node.
