@@ -87,7 +87,7 @@ type IncidentRow struct {
 type origin struct {
 	// Source is the node that has sent it. It is 0 if this node has computed it, or if a check has confirmed it since.
 	Source raft.ID `json:"source,omitempty"`
-	// Earlier is the Source of the file that it has replaced.
+	// Earlier is the Source before the last replacement or confirmation.
 	Earlier raft.ID `json:"earlier,omitempty"`
 	// IsFirst reports that the node had no data before, and that no check has confirmed any copy since.
 	IsFirst bool `json:"first,omitempty"`
@@ -95,6 +95,8 @@ type origin struct {
 	Received  raft.Index `json:"received,omitempty"`
 	Confirmed raft.Index `json:"confirmed,omitempty"`
 }
+
+func (o origin) precedes(at raft.Index) bool { return o.Received < at && o.Confirmed < at }
 
 // records is the content of historyFile.
 type records struct {
@@ -251,8 +253,8 @@ func (h *History) confirm(right []model.DatabaseID, at raft.Index, onlyResults b
 			r.contest(at, "another node had a different copy", h.now())
 		}
 		for _, id := range right {
-			if o := r.Origins[id]; !onlyResults && o.Received < at {
-				r.Origins[id] = origin{Received: o.Received, Confirmed: at}
+			if o := r.Origins[id]; !onlyResults && o.precedes(at) {
+				r.Origins[id] = origin{Earlier: o.Source, Received: o.Received, Confirmed: at}
 			}
 		}
 	})
@@ -271,10 +273,11 @@ func (h *History) hadCopyAt(id model.DatabaseID, at raft.Index) bool {
 	return h.originOf(id).Received < at
 }
 
-// SourceAt returns Vote.Source for the file that a database had when the node applied an entry.
+// SourceAt returns Vote.Source for the file that a database had when the node applied an entry. The check at this entry
+// does not change it, so that all members count the same votes, whichever of them judges first.
 func (h *History) SourceAt(id model.DatabaseID, at raft.Index) raft.ID {
 	o := h.originOf(id)
-	if o.Received < at {
+	if o.precedes(at) {
 		return o.Source
 	}
 	return o.Earlier

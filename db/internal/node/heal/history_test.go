@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -30,5 +31,18 @@ func TestHistoryIsStored(t *testing.T) {
 	}
 	if got := start().Incidents(); got != nil {
 		t.Errorf("after damage: %+v", got)
+	}
+}
+
+// A copy counts as independent only in the checks after the one that has confirmed it.
+func TestConfirmationKeepsTheVote(t *testing.T) {
+	const database, sender, check = 7, 2, 20
+	h := OpenHistory(&datadir.Dir{Path: t.TempDir()}, slog.New(slog.DiscardHandler), time.Now)
+	h.change(func(r *records) { r.Origins[database] = origin{Source: sender, Received: 10} })
+	for range 2 { // a crash repeats the judgement
+		h.confirm([]model.DatabaseID{database}, check, false)
+		if same, next := h.SourceAt(database, check), h.SourceAt(database, check+1); same != sender || next != 0 {
+			t.Errorf("the source is %d in the same check and %d in the next, want %d and none", same, next, sender)
+		}
 	}
 }
