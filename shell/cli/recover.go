@@ -177,10 +177,10 @@ func printArchiveAdvice(w io.Writer, c *offline.Choice) error {
 		return nil
 	}
 	address, err := (&datadir.Dir{Path: c.Dir}).Archive()
-	if err != nil {
-		return err
-	}
 	subject := "its archive"
+	if err != nil { // advice must not prevent a recovery
+		fmt.Fprintf(w, "the address of its archive is unknown: %v\n", err)
+	}
 	if address == "" {
 		subject, address = "if the cluster has an archive, that", "ADDRESS"
 	}

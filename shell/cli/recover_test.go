@@ -61,6 +61,15 @@ func TestRecoverCommand(t *testing.T) {
 	}
 }
 
+// The address of the archive is only advice, so a recovery does not need it.
+func TestRecoverWithoutArchiveAddress(t *testing.T) {
+	dir, _ := stoppedMember(t, 3, 10, 1, 2, 3)
+	if err := os.Mkdir(filepath.Join(dir, "archive-address"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	mustContain(t, recovered(t, "", 0, "--yes", dir), "the address of its archive is unknown", "recovered: node 3")
+}
+
 // TestRecoverSkip proves that recover --skip refuses an entry that is not in the log, and one that changes the members.
 func TestRecoverSkip(t *testing.T) {
 	dir, _ := stoppedMember(t, 3, 10, 1, 2, 3)
