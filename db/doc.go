@@ -80,5 +80,5 @@
 // # Parts
 //
 // This package opens and closes a node, and connects its parts: an engine that executes SQL deterministically, a
-// replica of the log, and a transport. docs/contributing/internals.md lists their packages.
+// replica of the log, and a transport. db/internal/node/doc.go follows a write through them.
 package db

@@ -10,8 +10,8 @@ import (
 
 const module = "github.com/rsqld/rsqld"
 
-// floors lists the layers from the top, each with its folders. A package belongs to the longest folder that contains it.
-// It may import the packages of this folder, and those of lower layers.
+// floors lists the layers from the top, each with its folders. A package belongs to the longest folder that contains
+// it. It may import the packages of this folder, and those of lower layers.
 var floors = [][]string{
 	{".", "docs"},
 	{"shell"},

@@ -39,8 +39,8 @@ func (c *Cluster) warningsAt(n *Node) (text string) {
 	return text
 }
 
-// statusCauses are faults of the disks of three nodes, of which n1 leads and is asked. TestHealthChecks of package nodes
-// has the other faults.
+// statusCauses are faults of the disks of three nodes, of which n1 leads and is asked. TestHealthChecks of package
+// nodes has the other faults.
 var statusCauses = []struct {
 	says string
 	harm func(c *Cluster)

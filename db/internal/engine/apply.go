@@ -119,7 +119,9 @@ func (e *Engine) applyAll(
 
 // applyNext applies a restore or a batch at the beginning of entries. Its results are committed, also if it returns an
 // error. It returns neither if the entries must be tried again.
-func (e *Engine) applyNext(h *txn.Hold, entries []model.Entry, expired func() bool) ([]raft.Result, []model.Chain, error) {
+func (e *Engine) applyNext(
+	h *txn.Hold, entries []model.Entry, expired func() bool,
+) ([]raft.Result, []model.Chain, error) {
 	first := &entries[0]
 	if err := e.checkVersion(first); err != nil {
 		return nil, nil, fmt.Errorf("entry %v cannot be applied: %w", first.ID, err)

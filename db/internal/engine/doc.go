@@ -20,10 +20,10 @@
 //	random names of equal columns          consecutive numbers, or an error
 //	the next rowid after the largest       an error (SQLite would choose a random one)
 //
-// Statements whose result would differ between nodes fail with a [model.PolicyError], which contains an alternative: access
-// to other files (ATTACH, VACUUM INTO), settings of one connection (some PRAGMAs), code of one node (load_extension),
-// transactions that span entries, and access to the engine's own tables, whose names begin with _rsqld. No statement
-// sees these tables in the schema. Temporary objects exist until the end of their entry.
+// Statements whose result would differ between nodes fail with a [model.PolicyError], which contains an alternative:
+// access to other files (ATTACH, VACUUM INTO), settings of one connection (some PRAGMAs), code of one node
+// (load_extension), transactions that span entries, and access to the engine's own tables, whose names begin with
+// _rsqld. No statement sees these tables in the schema. Temporary objects exist until the end of their entry.
 //
 // A batch of entries is one SQLite transaction, with a savepoint for most entries. The index of the last applied entry
 // is stored in the same transaction. Therefore the file always corresponds to an exact prefix of the log, also after a
@@ -56,8 +56,8 @@
 //
 // # Transactions
 //
-// A [txn.Transaction] runs on the leader's writer, on top of the entries that are proposed and not applied yet ([txn.Pending]),
-// and becomes one entry.
+// A [txn.Transaction] runs on the leader's writer, on top of the entries that are proposed and not applied yet
+// ([txn.Pending]), and becomes one entry.
 //
 // # Several databases
 //
@@ -84,7 +84,7 @@
 //
 // # Parts
 //
-// Engine and Set connect the packages below db/internal/engine. Each imports only those above it here.
+// Engine and Set connect the packages below db/internal/engine. Each imports only those above it here:
 //
 //	model        values, errors, settings and the rules of the execution versions
 //	policy       compiles and classifies a statement, or refuses it
@@ -122,5 +122,5 @@
 // an entry. It has no write lock: the caller runs the statements of transactions one at a time. The package does not
 // truncate the Raft log.
 //
-// The package is internal to rsqld.
+// Package db/engine has aliases for the released names of this package and its parts.
 package engine

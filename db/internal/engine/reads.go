@@ -45,10 +45,12 @@ func (e *Engine) NextNow(text string) (piece model.Piece, rest string, err error
 }
 
 // Query executes a read statement of a session on a snapshot of the database and passes its rows to the sink. args is a
-// packed row with the values of its parameters, see [model.Arguments.Take]. If ctx ends or after [Engine.ReaderTimeout], the
-// read ends with the cause. Its snapshot is then released, even if the sink still blocks. A statement that writes is
-// not executed and returns ErrNotRead.
-func (e *Engine) Query(ctx context.Context, v model.SessionValues, text string, args []byte, sink read.Sink) (read.QueryDone, error) {
+// packed row with the values of its parameters, see [model.Arguments.Take]. If ctx ends or after
+// [Engine.ReaderTimeout], the read ends with the cause. Its snapshot is then released, even if the sink still blocks. A
+// statement that writes is not executed and returns ErrNotRead.
+func (e *Engine) Query(
+	ctx context.Context, v model.SessionValues, text string, args []byte, sink read.Sink,
+) (read.QueryDone, error) {
 	return e.reads.Query(ctx, v, text, args, sink)
 }
 

@@ -286,7 +286,9 @@ func (s *Set) applyBarrier(entry model.Entry) ([]raft.Result, error) {
 
 // followCatalog informs the named databases of a barrier. It creates the file of a database that is new or reset, and
 // returns its result chain. It also returns the databases that are no longer in the catalog.
-func (s *Set) followCatalog(entry model.Entry) (created map[model.DatabaseID]model.Chain, dropped []model.DatabaseID, err error) {
+func (s *Set) followCatalog(
+	entry model.Entry,
+) (created map[model.DatabaseID]model.Chain, dropped []model.DatabaseID, err error) {
 	root := s.root.State()
 	now := root.Catalog
 	for id := range s.position.Chains {

@@ -174,7 +174,9 @@ func (e *Engine) CheckSchema(ctx context.Context, v model.Version) error {
 }
 
 // compileSchema creates and compiles objects, and returns the error of each.
-func (c *Config) compileSchema(ctx context.Context, v model.Version, objects []schemaObject) (failures []error, err error) {
+func (c *Config) compileSchema(
+	ctx context.Context, v model.Version, objects []schemaObject,
+) (failures []error, err error) {
 	conn, err := sqlite.Open(":memory:", model.Options(v, sqlite.Options{
 		Create: true, BoundedText: true, Memory: &c.Memory.Requests,
 		Configs: []sqlite.ConfigValue{{Config: sqlite.ConfigTrustedSchema, On: false}},

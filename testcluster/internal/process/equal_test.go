@@ -17,7 +17,8 @@ import (
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
-// corpus is a file of db/internal/engine/testdata/equal: the log of a cluster as SQL text. See corpus_test.go in db/internal/engine.
+// corpus is a file of db/internal/engine/testdata/equal: the log of a cluster as SQL text. See corpus_test.go in
+// db/internal/engine.
 type corpus struct {
 	name     string
 	settings []string // --set

@@ -48,8 +48,8 @@ type JudgeConfig struct {
 }
 
 // Judge asks the other nodes about an entry that this one cannot execute (engine.DoubtError). Either one of them has
-// executed it, and this node must heal, or the leader lets it fail. "Entries that fail" in db/internal/engine/DESIGN.md has the
-// argument.
+// executed it, and this node must heal, or the leader lets it fail. "Entries that fail" in db/internal/engine/DESIGN.md
+// has the argument.
 type Judge struct {
 	JudgeConfig
 

@@ -48,7 +48,9 @@ func (ss *Stores) Change(ctx context.Context, term raft.Term, c *commandpb.Comma
 }
 
 // Create creates a database and returns its id.
-func (ss *Stores) Create(ctx context.Context, term raft.Term, c *commandpb.CreateDatabase) (model.DatabaseID, *fault.Error) {
+func (ss *Stores) Create(
+	ctx context.Context, term raft.Term, c *commandpb.CreateDatabase,
+) (model.DatabaseID, *fault.Error) {
 	if _, known := ss.databases.Lookup(c.Name); known {
 		return 0, existsError(c.Name)
 	}

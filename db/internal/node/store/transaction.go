@@ -273,7 +273,9 @@ func (st *Store) enterCommit(ctx context.Context, term raft.Term, owner Owner) (
 
 // Abandon proposes an entry that prevents a session's request from being executed later. If the request was executed
 // before, the result is the request's.
-func (st *Store) Abandon(ctx context.Context, term raft.Term, session [16]byte, seq uint64) (*model.Result, *fault.Error) {
+func (st *Store) Abandon(
+	ctx context.Context, term raft.Term, session [16]byte, seq uint64,
+) (*model.Result, *fault.Error) {
 	return st.Propose(ctx, term, &commandpb.Command{
 		Session: session[:], Seq: seq, Body: &commandpb.Command_Abandon{Abandon: &commandpb.Abandon{}},
 	})
