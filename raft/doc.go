@@ -1,6 +1,6 @@
-// Package raft implements the Raft consensus algorithm: several nodes agree on the order of log entries, and on which
-// entries are committed. It follows Ongaro's dissertation (2014, "§" in comments) and the extended Raft paper
-// ("paper").
+// Package raft, which is for rsqld's own use, implements the Raft consensus algorithm: several nodes agree on the order
+// of log entries, and on which entries are committed. It follows Ongaro's dissertation (2014, "§" in comments) and the
+// extended Raft paper ("paper").
 //
 // # Model
 //
@@ -61,6 +61,4 @@
 // needs an older one is reported as "stranded" in Status and by one PeerStranded event. The package does not promote
 // learners: it reports which have caught up. It does not forward proposals and does not handle clients or the content
 // of commands. It does not retry: a refused proposal was not appended.
-//
-// The package is internal to rsqld.
 package raft

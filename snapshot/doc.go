@@ -1,4 +1,5 @@
-// Package snapshot creates page-exact copies of a database and assembles them on other nodes.
+// Package snapshot, which is for rsqld's own use, creates page-exact copies of a database and assembles them on other
+// nodes.
 //
 // An Image reads content that does not change while the writer continues, such as a frozen database (Of), or a copy in
 // a separate file (Take, Compose). It keeps no read transaction, which would prevent SQLite from reusing its write-ahead
@@ -17,6 +18,4 @@
 //
 // The package does not send anything (package db connects it with package transport), does not decide which node needs
 // a snapshot (package raft does), and does not interpret the pages.
-//
-// The package is internal to rsqld.
 package snapshot

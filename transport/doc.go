@@ -1,5 +1,5 @@
-// Package transport is the network endpoint of a node: a UDP socket on which QUIC carries the consensus messages of
-// members and join requests, and listeners for the sessions of clients.
+// Package transport, which is for rsqld's own use, is the network endpoint of a node: a UDP socket on which QUIC
+// carries the consensus messages of members and join requests, and listeners for the sessions of clients.
 //
 // # Model
 //
@@ -90,6 +90,4 @@
 // The package does not interpret messages, sessions, keys and joins, stores nothing on disk, and repeats no requests.
 // It does not decide about membership: it also delivers messages of a node with a valid certificate that is not a known
 // peer, because this node may lack the newest members.
-//
-// The package is internal to rsqld.
 package transport

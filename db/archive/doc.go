@@ -1,4 +1,5 @@
-// Package archive stores the history of a cluster in an object store and restores any moment of it.
+// Package archive, which is for rsqld's own use, stores the history of a cluster in an object store and restores any
+// moment of it.
 //
 // # Model
 //
@@ -56,6 +57,4 @@
 //
 // Listing the log before each upload would also find clones, but doubles the costs. Deleting suspect snapshots would
 // lose the moments of all databases, although the damage concerns one and is often younger than the snapshot.
-//
-// The package is internal to rsqld.
 package archive

@@ -1,4 +1,5 @@
-// Package changes keeps the changes that a node has recorded while it applied log entries. It is internal to rsqld.
+// Package changes, which is for rsqld's own use, keeps the changes that a node has recorded while it applied log
+// entries.
 //
 // A [Log] consists of files in one directory, which have at most Config.MaxBytes between two batches:
 //

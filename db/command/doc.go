@@ -1,5 +1,5 @@
-// Package command defines the content of log entries of kind "command", and encodes and decodes it. It is internal to
-// rsqld.
+// Package command, which is for rsqld's own use, defines the content of log entries of kind "command", and encodes and
+// decodes it.
 //
 // # Model
 //

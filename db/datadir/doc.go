@@ -1,5 +1,5 @@
-// Package datadir reads and writes the files that identify a node and its state in its data directory. It is internal
-// to rsqld.
+// Package datadir, which is for rsqld's own use, reads and writes the files that identify a node and its state in its
+// data directory.
 //
 //	node.json      ids, name, address and epoch of the node; renamed into place last: a directory that has it is complete
 //	node.json.new  exists while a node is created; without node.json, the other files are incomplete

@@ -1,5 +1,5 @@
-// Package dump writes a SQLite database as SQL text. It also describes how to copy the rows of a database to another
-// one. It is internal to rsqld.
+// Package dump, which is for rsqld's own use, writes a SQLite database as SQL text. It also describes how to copy the
+// rows of a database to another one.
 //
 // # Model
 //

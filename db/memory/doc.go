@@ -1,4 +1,5 @@
-// Package memory limits the memory that a node uses for its clients, its peers and its database.
+// Package memory, which is for rsqld's own use, limits the memory that a node uses for its clients, its peers and its
+// database.
 //
 // # Model
 //
@@ -19,5 +20,5 @@
 // # What it does not do
 //
 // The package neither allocates nor measures memory. An account is as accurate as its users. Temporary files are
-// limited by package engine. This package is internal to rsqld.
+// limited by package engine.
 package memory

@@ -1,4 +1,4 @@
-// Package metric counts and measures the work of a node. It is internal to rsqld.
+// Package metric, which is for rsqld's own use, counts and measures the work of a node.
 //
 // The types in this package are updated for each request. An update is a few atomic additions: it allocates no memory and
 // takes no lock, except for a statement whose text is new. Their zero values are ready to use, and their methods are safe for

@@ -1,5 +1,5 @@
-// Package offline inspects and recovers the data directories of nodes that are not running. It is internal to rsqld;
-// the commands rsqld inspect, rsqld recover and rsqld migrate use it.
+// Package offline, which is for rsqld's own use, inspects and recovers the data directories of nodes that are not
+// running. The commands rsqld inspect, rsqld recover and rsqld migrate use it.
 //
 //   - [Inspect] reads the log of a node and reports damage, and [InspectDatabases] its databases. [AcceptLoss] repairs a
 //     damaged log without the missing entries.

@@ -1,5 +1,5 @@
-// Package restore sends a file to a cluster, which then replaces its whole database by it. The file must have been
-// prepared by engine.PrepareRestore. The package is internal to rsqld.
+// Package restore, which is for rsqld's own use, sends a file to a cluster, which then replaces its whole database by
+// it. The file must have been prepared by engine.PrepareRestore.
 //
 // An Inventory contains the rest of what a restore of all databases needs: limits, settings and users.
 //

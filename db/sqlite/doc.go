@@ -1,5 +1,5 @@
-// Package sqlite is a thin binding for modernc.org/sqlite/lib, which is SQLite translated to Go. No other package of
-// the program imports that library.
+// Package sqlite, which is for rsqld's own use, is a thin binding for modernc.org/sqlite/lib, which is SQLite
+// translated to Go. No other package of the program imports that library.
 //
 // # Model
 //
@@ -62,6 +62,4 @@
 // Apart from its [Options] it applies no policy. The program uses three sets of options: [WriterOptions],
 // [ReaderOptions] and [CheckpointOptions]. The package does not retry, pool connections or convert values.
 // It does not detect concurrent use of a connection; the race detector does.
-//
-// The package is internal to rsqld.
 package sqlite

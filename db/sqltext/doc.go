@@ -1,5 +1,5 @@
-// Package sqltext splits SQL text into tokens and statements as SQLite does. Programs use it that do not link SQLite,
-// or that classify a statement before it is prepared.
+// Package sqltext, which is for rsqld's own use, splits SQL text into tokens and statements as SQLite does. Code uses
+// it that does not link SQLite, or that classifies a statement before it is prepared.
 //
 // A [Scanner] returns one [Token] after the other, by the rules of SQLite's tokenizer. A [Boundary] finds the end of a
 // statement; a trigger contains semicolons that do not end it. [Split], [Skip] and [First] are the common uses of the
@@ -10,6 +10,4 @@
 //
 // The package does not parse: only SQLite can decide whether tokens form a statement. For each statement that SQLite
 // accepts, the tokens and the end of the statement are the same as SQLite's; the tests compare them.
-//
-// The package is internal to rsqld.
 package sqltext

@@ -1,5 +1,5 @@
-// Package standin is the common part of the modules that take the place of github.com/mattn/go-sqlite3,
-// modernc.org/sqlite and github.com/glebarez/go-sqlite in a program, see docs/move.md.
+// Package standin, which is for rsqld's own use, is the common part of the modules that take the place of
+// github.com/mattn/go-sqlite3, modernc.org/sqlite and github.com/glebarez/go-sqlite in a program, see docs/move.md.
 // Each file that the program opens is a database of a cluster.
 //
 // [ParseName] reads a data source name of those drivers, and [Open] connects to the database of its file. A [Conn] executes

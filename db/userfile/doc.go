@@ -1,5 +1,5 @@
-// Package userfile reads the files and pipes that users give to rsqld. It is shared by the node, the driver and the shell, and
-// is not meant for other programs.
+// Package userfile, which is for rsqld's own use, reads the files and pipes that users give to rsqld. It is shared by
+// the node, the driver and the shell.
 //
 // The content decides, never the name: gzip is decompressed, a byte order mark is removed, UTF-16 and UTF-32 become UTF-8, and
 // a file of a kind that the command cannot use is refused with its kind and what to do. [Open] treats the name - as standard
@@ -11,6 +11,4 @@
 // was verified.
 //
 // The package does not interpret the content. It does not check UTF-8, and guesses no encoding of 8 bits.
-//
-// The package is internal to rsqld.
 package userfile

@@ -1,4 +1,4 @@
-// Package watch collects the live state of a cluster for the web console. It is internal to rsqld.
+// Package watch, which is for rsqld's own use, collects the live state of a cluster for the web console.
 //
 // Each node describes itself by a [Report], and its log by the sentences of a [Journal]. A [Hub] follows the reports of all
 // members while a page is open, and keeps them for HistoryTime. It sends at most ten [Frame]s per second. While no page is

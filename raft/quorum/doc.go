@@ -1,5 +1,5 @@
-// Package quorum computes majorities: which value a group of voters has acknowledged, and whether it has elected a
-// candidate.
+// Package quorum, which is for rsqld's own use, computes majorities: which value a group of voters has acknowledged,
+// and whether it has elected a candidate.
 //
 // A Majority is one group of voters. A Joint is two groups that must both agree (§4.3 of Ongaro's dissertation).
 // Commitment, elections, CheckQuorum and read rounds use one of two functions:
@@ -11,6 +11,4 @@
 // group, and a configuration without any voters must not be evaluated here.
 //
 // The functions are pure. They do not check that ids are distinct, which the configuration guarantees.
-//
-// The package is internal to rsqld.
 package quorum

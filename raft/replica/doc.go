@@ -1,5 +1,5 @@
-// Package replica runs one member of a cluster: it connects the consensus core of package raft with a clock, a durable
-// log, peers and a state machine.
+// Package replica, which is for rsqld's own use, runs one member of a cluster: it connects the consensus core of
+// package raft with a clock, a durable log, peers and a state machine.
 //
 // # Model
 //
@@ -77,6 +77,4 @@
 // A blocked fdatasync occupies one P of the Go scheduler until the runtime retakes it, so a program should run with
 // GOMAXPROCS of at least 4, also on two cores: 43,000 became 78,000 proposals per second. The main program of rsqld
 // does so.
-//
-// The package is internal to rsqld.
 package replica

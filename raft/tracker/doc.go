@@ -1,5 +1,5 @@
-// Package tracker implements flow control for one peer: which entries the leader has sent, which the peer has
-// acknowledged, and whether the leader may send more (§10.2.2 of Ongaro's dissertation).
+// Package tracker, which is for rsqld's own use, implements flow control for one peer: which entries the leader has
+// sent, which the peer has acknowledged, and whether the leader may send more (§10.2.2 of Ongaro's dissertation).
 //
 // A Progress is in one of four states:
 //
@@ -15,6 +15,4 @@
 //
 // Indexes are of type uint64 because this package is below raft. It sends no messages, has no clock, and does not
 // handle terms or the content of entries.
-//
-// The package is internal to rsqld.
 package tracker

@@ -1,5 +1,5 @@
-// Package wal implements the durable log of the consensus core. It stores entries, term and vote in one format and
-// needs one write and one sync per batch.
+// Package wal, which is for rsqld's own use, implements the durable log of the consensus core. It stores entries, term
+// and vote in one format and needs one write and one sync per batch.
 //
 // # Model
 //
@@ -87,6 +87,4 @@
 // Damage to the newest record within about 50 ms, before its marker is written, is treated as an incomplete write. So
 // is damage to both markers and the records that only they cover. The package does not lock its directory: the caller
 // must ensure that only one process uses it.
-//
-// The package is internal to rsqld.
 package wal

@@ -1,4 +1,5 @@
-// Package cli is the command line of rsqld: the subcommands, their flags, and their output.
+// Package cli, which is for rsqld's own use, is the command line of rsqld: the subcommands, their flags, and their
+// output.
 //
 // # Model
 //
@@ -23,6 +24,4 @@
 // of a script to all databases, and joins the steps of an archive's restore. Other packages do the rest: repl executes
 // SQL and copies one database, clusterbackup copies all of them, control sends the verbs, and offline works on stopped
 // nodes.
-//
-// The package is internal to rsqld.
 package cli

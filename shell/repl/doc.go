@@ -1,5 +1,5 @@
-// Package repl is the interactive SQL shell. It reads statements and dot commands from a terminal or a script, sends
-// them to a cluster one after the other, and prints the results.
+// Package repl, which is for rsqld's own use, is the interactive SQL shell. It reads statements and dot commands from a
+// terminal or a script, sends them to a cluster one after the other, and prints the results.
 //
 // # Model
 //
@@ -47,6 +47,4 @@
 // hints use a copy of the schema that may be outdated; nothing else depends on it.
 // The shell never repeats a statement: the Client
 // repeats requests if that is safe.
-//
-// The package is internal to rsqld.
 package repl

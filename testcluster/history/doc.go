@@ -1,5 +1,5 @@
-// Package history checks a history of transactions for strict serializability: whether one order of all transactions
-// explains every answer that the clients received. It is internal to this repository's tests.
+// Package history, which is for rsqld's own tests, checks a history of transactions for strict serializability: whether
+// one order of all transactions explains every answer that the clients received.
 //
 // # Model
 //

@@ -1,4 +1,3 @@
-// Package machine ends tests that need something which this machine lacks. It does not find out what the machine has.
-//
-// It exists for the tests of this repository, in all its directories.
+// Package machine, which is for rsqld's own tests, ends tests that need something which this machine lacks. It does not
+// find out what the machine has.
 package machine

@@ -1,7 +1,7 @@
-// Package sim is a deterministic simulator of whole clusters. One goroutine runs a cluster in virtual time, determined
-// by one seed. The simulator uses the real consensus core (raft), event handler and applier (raft/replica), log
-// (raft/wal) and receiver of snapshots (snapshot.Arrivals) with simulated disks, networks and clocks. It injects faults
-// and checks the invariants after each event.
+// Package sim, which is for rsqld's own tests, is a deterministic simulator of whole clusters. One goroutine runs a
+// cluster in virtual time, determined by one seed. The simulator uses the real consensus core (raft), event handler and
+// applier (raft/replica), log (raft/wal) and receiver of snapshots (snapshot.Arrivals) with simulated disks, networks
+// and clocks. It injects faults and checks the invariants after each event.
 //
 // # Model
 //

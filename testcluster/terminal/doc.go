@@ -1,3 +1,3 @@
-// Package terminal runs a program in a pseudo-terminal, sends input to it and returns what a user would see. Only tests
-// use it, on Linux.
+// Package terminal, which is for rsqld's own tests, runs a program in a pseudo-terminal, sends input to it and returns
+// what a user would see. It works on Linux.
 package terminal

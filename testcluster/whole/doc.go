@@ -1,6 +1,6 @@
-// Package whole simulates complete nodes in virtual time. Nodes of package db, with SQLite, sessions, relays, QUIC and
-// the log, and real drivers run in one bubble of [testing/synctest] with a simulated network. The package tests
-// everything above the consensus core, which package sim tests faster and reproducibly.
+// Package whole, which is for rsqld's own tests, simulates complete nodes in virtual time. Nodes of package db, with
+// SQLite, sessions, relays, QUIC and the log, and real drivers run in one bubble of [testing/synctest] with a simulated
+// network. The package tests everything above the consensus core, which package sim tests faster and reproducibly.
 //
 // # Model
 //

@@ -1,4 +1,4 @@
-// Package identity authenticates the nodes and users of a cluster. It is internal to rsqld.
+// Package identity, which is for rsqld's own use, authenticates the nodes and users of a cluster.
 //
 // # Model
 //

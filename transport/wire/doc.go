@@ -1,4 +1,4 @@
-// Package wire encodes and decodes the messages between nodes and clients. It is internal to rsqld.
+// Package wire, which is for rsqld's own use, encodes and decodes the messages between nodes and clients.
 //
 // The .proto files in this directory define and document the messages. The generated code is in sqlpb (sessions),
 // peerpb (members) and joinpb (joins). Frequent messages use the code of vtprotobuf (codec.go). This package adds:

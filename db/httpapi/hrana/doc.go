@@ -1,5 +1,6 @@
-// Package hrana serves the protocol of libSQL clients, which its authors call Hrana over HTTP. It executes SQL only
-// through sessions of [github.com/rsqld/rsqld/db/driver]. docs/libsql.md describes the protocol for users.
+// Package hrana, which is for rsqld's own use, serves the protocol of libSQL clients, which its authors call Hrana over
+// HTTP. It executes SQL only through sessions of [github.com/rsqld/rsqld/db/driver]. docs/libsql.md describes the
+// protocol for users.
 //
 // # Model
 //
@@ -35,6 +36,4 @@
 // # Limits
 //
 // The package does not authenticate users, and supports neither WebSockets nor the Protobuf encoding.
-//
-// The package is internal to rsqld.
 package hrana

@@ -1,4 +1,5 @@
-// Package rqlite implements the HTTP API of rqlite, so that its clients work with a cluster of rsqld without a change.
+// Package rqlite, which is for rsqld's own use, implements the HTTP API of rqlite, so that its clients work with a
+// cluster of rsqld without a change.
 //
 // # Endpoints
 //
@@ -22,5 +23,4 @@
 // as a pragma or an open transaction, is an error.
 //
 // The package does not listen, authenticate, limit connections or report readiness. That is the task of the server that mounts the handler.
-// It is internal to rsqld.
 package rqlite

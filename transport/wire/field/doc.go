@@ -1,4 +1,4 @@
-// Package field encodes and decodes protobuf messages field by field. It is internal to rsqld.
+// Package field, which is kept for compatibility, encodes and decodes protobuf messages field by field.
 //
 // A [Reader] decodes the fields of one message in ascending order of their numbers, as package proto encodes them: each
 // field at most once, and no unknown fields. Its users handle one fixed form and pass all other messages to package
