@@ -13,6 +13,9 @@ package raft
 //   - T doubles, up to a limit, if the votes of a won pre-election do not arrive in time. The near voters may be unable to
 //     vote, because their disks are stalled, or all nodes are overloaded.
 //   - A peer is alive for T after its last answer, or for three round trips to it if that is longer.
+//
+// Limit: a working leader is replaced if the bandwidth of its links drops a thousandfold during a large write, because
+// its heartbeats wait behind the packets that it has already sent.
 
 const (
 	// tripsPerTimeout is the minimum T in round trips.

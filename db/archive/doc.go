@@ -14,6 +14,11 @@
 // reads from the object store where the former one stopped. There is no other state: the names of the objects contain
 // everything that is needed to plan a restore (History). moments.go defines which moments can be restored.
 //
+// Apart from those that shorten a restore, the keeper adds a snapshot after a week with writes, after a healing, after
+// a change of the execution version, and if a needed one is missing. An idle leader records at least once a minute that
+// nothing was written, so that times without writes can be restored too. A restore of a time in the last minute waits
+// for that record.
+//
 // # Other histories
 //
 // Older disks and clones have the cluster, the indexes and even the terms of the archived history. So a leader compares
@@ -49,6 +54,17 @@
 // A leader whose log begins after the end of the archive cannot compare them. It keeps the epoch and adds a snapshot.
 // A store has no transactions, so a clone can add a span to the same epoch during one upload, or for a minute if it was
 // copied with its memory. Both leave that epoch then, and only the result chains guard its last moments.
+//
+// Confirming a suspect snapshot executes the log up to the next trusted one. Such a restore takes about three times as
+// long, and twice the temporary space. The snapshots of a damaged node are not suspect if it is removed before a
+// majority has contradicted it. The newest state is right again after the next consistency check that finds the nodes
+// equal, because the leader then adds a snapshot unless it has taken the last one itself.
+//
+// If a lost leader has archived the success of a write that the others have overruled, a restore to that entry contains
+// the write. A restore to a time between the election and the next snapshot can fail.
+//
+// The archive remembers a clone that it has stopped, also across restarts. A later return to older disks is taken for
+// that clone, and needs rsqld archive snapshot.
 //
 // # Rejected alternatives
 //

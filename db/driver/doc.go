@@ -22,6 +22,11 @@
 // With database/sql, the parameter $2 takes the second argument, wherever it stands. [Conn.Execute] keeps SQLite's rule,
 // for which $2 is a name: positional arguments are assigned in the order in which the parameters appear.
 //
+// In a string with several statements and a parameter such as $2, every statement counts from the first argument, as in
+// modernc.org/sqlite, and named arguments count too. If that leaves arguments over, each statement takes its own, as in
+// Exec("DELETE FROM a WHERE id = $1; DELETE FROM b WHERE id = $1", 7, 8). The numbers must then ascend within each
+// statement, and no argument may remain.
+//
 // max(at), min(at) and subqueries have the type of the column at. Other expressions, such as datetime(at), have none and
 // return text, because database/sql does not tell a driver the type of the destination.
 //
@@ -60,6 +65,13 @@
 //
 // Values that SQLite keeps for each connection, such as PRAGMA foreign_keys and last_insert_rowid(), belong to the
 // Conn. They stay the same on other nodes, and for the next user of a pooled connection.
+//
+// # Dropped databases
+//
+// A database that is dropped, and then created or restored under the same name, is another database. A sql.DB and a
+// Connector continue in the new one. A Conn and a loop over its changes get [ErrNoDatabase], and so does a sql.Conn
+// until it returns to its pool. No statement of an open transaction reaches the new database. That does not know the
+// idempotency keys ([Request.Key]) of the dropped one.
 //
 // # Nodes
 //

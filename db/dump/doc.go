@@ -30,4 +30,11 @@
 // # Limits
 //
 // The package does not execute scripts; SQLite does. It creates virtual tables of unknown modules without their rows.
+//
+// A row that fails a CHECK constraint or a generated column is dumped, but does not load.
+//
+// The shell cannot write the shadow tables of a cluster, so it loads each full-text index from texts. If a row was
+// indexed twice, it warns that phrases or ranks may differ. The index of a trigram table with detail=none or
+// detail=column can only be built from its content: the shell warns if that gives another index, and refuses the dump
+// if there is no content. A restore of the dump keeps every index as it is.
 package dump

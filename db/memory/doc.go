@@ -12,7 +12,10 @@
 //
 // Both accounts also contain caches. Their owner frees them before a request fails, see [Budget.SetReclaim].
 //
-// The change feed cannot refuse an event either. Its clients wait for a [Share] of Requests.
+// A large request that finds no room waits for other such requests to free theirs, for up to 10 s. If none of them has
+// any memory, it fails within a second, because waiting would not help (transport/buffers.go).
+//
+// The change feed cannot refuse an event either. Its clients wait for a [Share], which is half of Requests.
 //
 // The budget does not count the program, its goroutines and its connections. A fixed part of the limit is reserved for
 // them.

@@ -13,4 +13,16 @@
 //
 // All functions lock the directory. The error wraps [datadir.ErrInUse] if the node is running. Inspect, Survey and
 // Choose do not change the state of the node.
+//
+// # Damaged directories
+//
+// A recovery always continues the most advanced log. If a database beside that log is corrupt, missing or quarantined,
+// or if another directory has executed more of the log, it takes all databases from another directory. If every
+// directory has a corrupt named database, it takes single databases, and names those without an intact copy. It repairs
+// a damaged log only if the databases contain the damaged entries. If no copy fits the log, or a directory with more
+// entries is unusable, it fails and describes what each choice would lose. The user chooses by naming fewer
+// directories.
+//
+// Inspect and Survey also work on a read-only disk. They then need space for a copy of db/ in $TMPDIR. After a crash,
+// they do not recognize the file of another database that was written in the last 10 s. Only a start does.
 package offline

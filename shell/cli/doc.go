@@ -18,6 +18,20 @@
 // Results are written to stdout, everything else to stderr. If stdout is not a terminal, it contains only results: no
 // banner, prompt or colour.
 //
+// # Credentials
+//
+// docs/operations.md lists the sources of a user in their order. Within one source, a token wins over a certificate,
+// and both win over the credential in a DSN. A login has its own cluster, so another credential beside it is an error.
+// So is --database beside a DSN with another database. --login and --data have an address of their own, and ignore
+// RSQLD_ADDR.
+//
+// --data DIR uses the admin.pem of a voter, also of an embedded one. Without that file, the voter's keys issue a
+// credential that opens connections for ten minutes.
+//
+// If the command line has only an address, the user and the database of a DSN in RSQLD_ADDR still apply, unless another
+// variable contradicts them. A restore refuses a database that it has inherited in this way, because the script may
+// have meant default.
+//
 // # Limits
 //
 // The package has the flags, questions and texts of all commands. It also implements demo, bench, login and the rollout

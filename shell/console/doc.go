@@ -7,4 +7,15 @@
 //
 // `make test-page` checks all modules with TypeScript. Those that begin with @ts-check have their types in comments,
 // and pass its strict checks.
+//
+// # Editing rows
+//
+// A numeric column accepts only numbers unless the user chooses another kind. In a column without a type, codes such as
+// +49151, 007 and 1.10 stay text. The form warns if the type of a column turns such a code into a number.
+//
+// A browser's text field cannot hold invalid UTF-8, mixed line endings or a lone carriage return. The form shows such a
+// value with escapes, such as \xE4 and \r, so that the bytes that the user does not touch are preserved.
+//
+// If the selected database is dropped, the page waits for another choice. An open form or a session of the editor never
+// continues in a new database of the same name.
 package console

@@ -27,8 +27,10 @@
 // A script that begins like a dump of sqlite3 is loaded in two steps. The shell first executes it on a plain database
 // in a temporary file. It then sends the content of that database in one atomic request, or in parts if that is too large.
 // Errors of the dump are therefore found before the cluster changes. If the script turns out to contain anything that a
-// dump does not, or to use an object of the cluster, it runs on the cluster statement by statement instead. A CRLF at
-// the end of a line of a file is read as LF. Scripts and the files of .restore may be compressed with gzip.
+// dump does not, or to use an object of the cluster, it runs on the cluster statement by statement instead.
+//
+// Scripts and the files of .restore may be compressed with gzip. If the first line end outside of quotes is CR LF, as
+// in a file saved on Windows, each CR LF is read as LF. If it is LF, string literals keep every CR.
 //
 // EndInput rolls back a transaction that the input has left open. For a script that is an error.
 //
@@ -40,6 +42,11 @@
 //
 // .import examines the whole file with package tabular. It then sends the rows in order, in INSERT statements of limited size,
 // each of which is atomic. After an error the table contains the beginning of the file, and the error tells where to continue.
+//
+// Conflict clauses and triggers can leave a table with fewer rows than the file has, and a warning tells how many.
+// SQLite does not count the rows that ON CONFLICT REPLACE deletes, so the shell counts the table before and after the
+// import, and the writes of other clients change that number. For a view with INSTEAD OF triggers, all rows count as
+// imported.
 //
 // # Limits
 //

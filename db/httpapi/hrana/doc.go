@@ -33,6 +33,17 @@
 // A write with an Idempotency-Key is executed once, whichever nodes receive the request, for [driver.SessionLifetime].
 // A repeated COMMIT of a stream needs no key: its token identifies the commit, and every node finds its result.
 //
+// # Retries and abandoned requests
+//
+// The retry of a COMMIT gets OUTCOME_UNKNOWN if its request contains further statements, or commits by RELEASE. After a
+// successful retry, the stream continues with its pragmas.
+//
+// A lost transaction ends with ROLLBACK, with the failure of its COMMIT, or with a BEGIN after the first error. Its
+// stream keeps the pragmas, but neither stored SQL nor values such as last_insert_rowid().
+//
+// If a client abandons a cursor that still has a write to execute, the stream ends. If only reads remain, the
+// transaction continues. The next request waits for the running statement, and gets STREAM_BUSY after 5 s.
+//
 // # Limits
 //
 // The package does not authenticate users, and supports neither WebSockets nor the Protobuf encoding.

@@ -19,6 +19,30 @@
 //
 // The package knows no database and no encoding: its input is UTF-8 without a byte order mark.
 //
+// # Separators and spaces
+//
+// The separator is a comma, a semicolon, a tab or |, or the one that a first line such as sep=; names. Spaces count as
+// separators only between quoted values or columns of numbers. Lines may end with LF, CR LF or CR.
+//
+// If every separator is followed by a space, as in "Oslo, Norway", that space is dropped. Spaces and tabs between a
+// closing quotation mark and the separator are padding. Nothing else is trimmed.
+//
+// # Lines that are no rows
+//
+// Exported reports often contain titles, units or totals:
+//
+//   - An empty line, or one with only separators, is left out. In a file with one column, an empty line before the last
+//     row is an empty value.
+//   - A title above the header is skipped if it has fewer values than the header, and not the shape of the rows.
+//     Otherwise it is an error.
+//   - A comment with # is skipped. It is loaded with a warning if it has as many values as a row.
+//   - A repetition of the header above numbers, and a final Ctrl-Z, are skipped.
+//   - A row with too few values gets NULL for the rest, with a warning. One with too many is an error, because a
+//     separator in a value may have shifted the others. If there is no header and all rows have too many, the extra
+//     values are dropped with a warning.
+//   - Units below the header, and totals or a note below the rows, are errors. A line that may well be a row is loaded
+//     with a warning, such as a last one that equals the sums above it and has no label like Total.
+//
 // # Quotation marks and backslashes
 //
 // Scan compares the readings over the whole file:
@@ -39,7 +63,16 @@
 // are text, nothing shows whether the first line is a header. The shell assumes it, and prints that. It does the same
 // if the only sign is one name with a digit above a few numbers, because A7 may be a code.
 //
+// Equal names get numbers, and an empty column without a name is left out. R writes a header with one name less than
+// each row has values. The first column is then called row_names, with a warning.
+//
 // # Numbers
+//
+// In a new table, numbers with leading zeros and telephone numbers with + stay text. With a warning, so do numbers with
+// more digits than an INTEGER or a REAL can hold, numbers with a unit, and numbers among texts such as n/a. The same
+// holds for what looks like codes: 1.1 beside 1.10, 12E4 without any fraction, "2,1" among integers, and "101,102,103".
+// In an existing table, a numeric column gets a warning if it receives text, or if its type changes the digits of a
+// value, as when 00601 becomes 601.
 //
 // A column of numbers gets a warning if two of its texts become the same number, such as 3 and 3.0 or 0.1 and
 // 0.10000000000000001, or if a last zero is lost among fractions of different lengths, such as 1.9 and 1.10. A long
@@ -52,6 +85,26 @@
 //   - Like 1.234: a decimal point; an error if another column has decimal commas.
 //   - Like 1.234, separated by semicolons, and no column shows a decimal point: an error; in an existing column for
 //     fractions, a decimal point with a warning.
+//
+// # JSON
+//
+// The layout of a file decides what its rows are:
+//
+//   - [{…}, {…}] and JSON Lines: the objects.
+//   - {"result": {"records": [{…}]}}: the elements of the only array of objects or arrays. The other members are
+//     reported as skipped. With several arrays, the error names the --path of each.
+//   - {"AD": {…}, "AE": {…}}: the objects, with a column for their keys.
+//   - [["name", "n"], ["a", 1]], or an array in each line: the arrays. The first one has the names, or else a member
+//     "columns" beside them.
+//   - {"name": {"0": "a"}, "n": {"0": 1}}, as pandas writes it: a row for each inner key, with at most 500 columns.
+//   - ["a", "b"], or {"cats": ["a", "b"]} without other members: the values, in the column "value" or in the only
+//     column of the table.
+//   - Any other object is one row. If it has the columns of the existing table, and rows inside it fill as many, the
+//     error names the option for each reading.
+//
+// Strings become TEXT, and numbers stay numbers unless they have too many digits. A new column with both has no type,
+// so that each value keeps its own. Python's NaN becomes NULL with a warning. SQLite ignores the case of column names,
+// so members such as e and E of one object get numbers.
 //
 // # Exports of the shell
 //

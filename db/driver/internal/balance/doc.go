@@ -10,4 +10,13 @@
 // never forbidden: a session that finds no other node tries it too.
 //
 // The package does no I/O, reads no clock and takes no lock.
+//
+// # Balance
+//
+// A new session goes to the member with the fewest sessions. Before an idle session is used again, it moves if its node
+// has two sessions more than another one and at least as many recent reads. It also moves if its node has clearly more
+// recent reads than another one that is less busy. Only one session moves for balance in each [MoveInterval].
+//
+// An address that has failed is probed after 1 s, and then at intervals that double up to 30 s. The limit is 4 s for a
+// node that answers and is not ready.
 package balance

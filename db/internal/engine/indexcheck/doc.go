@@ -16,4 +16,7 @@
 // It never decides that a file is damaged. [Unproven] returns the tables for which it cannot show the above, and the
 // caller lets SQLite check them. It does not repeat the checks of quick_check. Its memory does not depend on the number
 // of rows, and it writes no file.
+//
+// A table is left to SQLite if one of its indexes differs, calls a date or time function, or has an entry above 1 MiB.
+// That check is several times slower for large indexes. Neither check finds surplus entries in a partial index.
 package indexcheck

@@ -3,6 +3,12 @@
 // A [Joiner] runs once, before the node opens its database. It leaves a data directory with a certificate, a log and node.json.
 // A join that was interrupted continues with the same key. Package member is the side of the cluster.
 //
+// # Names and addresses
+//
+// If a connected member has the address of a joining node, the new node waits. If a member has its name, a default name
+// gets a number, and a name from --name is refused. A member uses the addresses of --join only to find the others while
+// it knows no leader.
+//
 // # Protocol
 //
 //  1. The new node connects and receives the certificates of the member and its authority. It compares the authority

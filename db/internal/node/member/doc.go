@@ -6,6 +6,14 @@
 //
 // # Preferred leaders
 //
+// A leader transfers its leadership to a better voter that has caught up and is ready. A leader that is not in the list
+// does so at once. One in the list waits until the better node has been ready for 30 s, so that a node that crashes
+// repeatedly does not attract the leadership. A leader that shuts down, and rsqld transfer without a name, choose the
+// best other node.
+//
+// The transfer to a better voter rolls back no transaction. It waits for the end of long writes and of open
+// transactions, and is postponed if that would delay new ones for more than about a second.
+//
 // If a transfer fails or is postponed, its target is passed over for 30 s. So is a target that loses the leadership
 // within a minute, or within 25 s if it is not the first of the list. This pause doubles each time, up to 10 minutes.
 // rsqld transfer NAME does not wait for it.
