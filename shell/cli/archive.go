@@ -61,7 +61,8 @@ func archiveCommand() command {
 			withoutVariables(flags, "keep-tokens", "into", "allow-suspect")
 			o.store.flags(flags)
 			t.flags(flags)
-			flags.Var((*nonEmpty)(&t.database), "database", "restore the database `NAME` (default: that of a bound user, else default; all of them with --data)")
+			flags.Var((*nonEmpty)(&t.database), "database", "restore the database `NAME` "+
+				"(default: that of a database-scoped user, else default; all of them with --data)")
 			usedBy(flags, "restore", "time", "index", "output", "data", "keep-tokens", "database")
 			onlyWith(flags, "restore", "into", "allow-suspect")
 			usedBy(flags, "verify", "accept-gaps-before")

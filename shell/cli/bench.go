@@ -61,7 +61,9 @@ func benchCommand() command {
 			level := choose(flags, "level", "", levelUsage, repl.Levels)
 			flags.IntVar(&o.batch, "batch", 0, "rows in one request or transaction, `N` (default 1, and 1000 for bulk)")
 			flags.BoolVar(&o.json, "json", false, "print the results as one JSON object")
-			flags.Var((*nonEmpty)(&t.database), "database", "use the database `NAME`, or spread the clients over several, separated by commas (default: that of the DSN or of a bound user, else default)")
+			flags.Var((*nonEmpty)(&t.database), "database",
+				"use the database `NAME`, or spread the clients over several, separated by commas "+
+					"(default: that of the DSN or of a database-scoped user, else default)")
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, _ []string) error {
 				t.level = *level

@@ -45,6 +45,10 @@ const otherVariables = `
 | ´TMPDIR´ | temporary files of restores, dumps and imports |
 `
 
+// unlistedVariables work, but the manual does not suggest them. Each gives consent to a loss, which should hold for one
+// call and not for every later command of a shell.
+var unlistedVariables = []string{"RSQLD_ACCEPT_LOSS", "RSQLD_FORCE", "RSQLD_SKIP", "RSQLD_YES"}
+
 // connectionFlags are listed once for all commands that have --addr.
 var connectionFlags = []string{"addr", "cred", "token", "login", "data"}
 
@@ -141,7 +145,7 @@ func writeVariables(w io.Writer) {
 	for _, c := range commands() {
 		flags, _ := c.flags()
 		flags.VisitAll(func(f *pflag.Flag) {
-			if name, has := variableOf(f); has && !f.Hidden {
+			if name, has := variableOf(f); has && !f.Hidden && !slices.Contains(unlistedVariables, name) {
 				users[name] = append(users[name], c.name)
 			}
 		})
@@ -164,7 +168,7 @@ func writeSettings(w io.Writer) {
 	writeHead(w, "## Settings\n\nSettings are the same on every node. `rsqld set NAME=VALUE …` changes them, an empty value restores the\n"+
 		"default, and `.status` in the shell shows them.", "setting", "default", "values", "meaning")
 	for _, s := range clusterSettings {
-		writeRow(w, quoted(s.name), cmp.Or(s.initial, "empty"), s.values, s.meaning)
+		writeRow(w, quoted(s.name), cmp.Or(s.shownDefault(), "empty"), s.values, s.meaning)
 	}
 }
 

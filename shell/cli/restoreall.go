@@ -32,7 +32,8 @@ type restoreAll struct {
 func (a *restoreAll) flags(flags *pflag.FlagSet) {
 	flags.BoolVar(&a.enabled, "all", false, "restore the databases, limits, settings and users in the directory of backup --all")
 	flags.BoolVar(&a.keepTokens, "keep-tokens", false, "with --all: "+keepTokensUsage)
-	flags.Var(commaList{(*nonEmpty)(&a.match)}, "match", "with --all: only the databases whose names match one of the `PATTERNS`, and the users bound to them")
+	flags.Var(commaList{(*nonEmpty)(&a.match)}, "match",
+		"with --all: only the databases whose names match one of the `PATTERNS`, and their database-scoped users")
 	flags.BoolVar(&a.sameOwner, "same-owner", false,
 		"with --all: also replace a database that may belong to another tenant than the saved one of its name")
 	withoutVariables(flags, "all", "keep-tokens", "match", "same-owner")

@@ -34,7 +34,7 @@ var clusterSettings = withOverrides([]clusterSetting{
 	{engine.SettingRecursiveTriggers, "off", "on, off", "whether a trigger can activate itself"},
 	{"sql.like_blobs", "off", "on, off", "whether LIKE and GLOB read a blob as text"},
 	{"sql.quoted_strings", "on", "on, off", "whether an unknown name in double quotes is a text instead of an error"},
-	{"sql.long_jobs", "on", "on, off", "whether bound users may run migrations and checks without a time limit"},
+	{"sql.long_jobs", "on", "on, off", "whether database-scoped users may run migrations and checks without a time limit"},
 	{engine.SettingTransactions, "exclusive", "exclusive, concurrent, always-concurrent",
 		"the kind of transaction that a plain BEGIN begins; always-concurrent also applies to BEGIN IMMEDIATE and " +
 			"to the drop-in replacements, and makes results provisional at the level linearizable"},
@@ -81,7 +81,7 @@ var clusterSettings = withOverrides([]clusterSetting{
 func printSettings(w io.Writer) {
 	fmt.Fprint(w, "\nsettings with their defaults, which an empty value restores:\n")
 	for _, s := range clusterSettings {
-		fmt.Fprintf(w, "  %s=%s (%s)\n", s.name, s.initial, s.values)
+		fmt.Fprintf(w, "  %s=%s (%s)\n", s.name, s.shownDefault(), s.values)
 		for line := range strings.Lines(repl.Wrap(s.meaning, 100) + "\n") {
 			fmt.Fprint(w, "      ", strings.TrimLeft(line, " "))
 		}
@@ -89,4 +89,13 @@ func printSettings(w io.Writer) {
 }
 
 // onlyIfSet ends the description of a limit whose default does not bind long writes.
-const onlyIfSet = "; it applies only if you set it"
+const onlyIfSet = "; it applies only if you set it, although .status shows a number"
+
+// shownDefault returns the default for help and for the reference. A write becomes a long one far below the initial
+// value of a limit with onlyIfSet, so that limit is in effect off.
+func (s clusterSetting) shownDefault() string {
+	if strings.HasSuffix(s.meaning, onlyIfSet) {
+		return "off"
+	}
+	return s.initial
+}

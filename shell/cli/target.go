@@ -79,7 +79,8 @@ func (v credentialValue) Set(value string) error {
 
 // databaseFlag defines --database for a command that does something with one database, such as "back up".
 func (t *target) databaseFlag(flags *pflag.FlagSet, does string) {
-	flags.Var((*nonEmpty)(&t.database), "database", does+" the database `NAME` (default: that of the DSN or of a bound user, else default)")
+	flags.Var((*nonEmpty)(&t.database), "database",
+		does+" the database `NAME` (default: that of the DSN or of a database-scoped user, else default)")
 }
 
 // ofCluster returns the target for a command that works whether a certain database exists or not.

@@ -37,8 +37,9 @@ func userCommand() command {
 			var t target
 			var o userOptions
 			flags.String("role", "", "permissions of the user, `ROLE`: read, write or admin (default of add: write)")
-			flags.Var(new(nonEmpty), "database", "with add: bind the user to the database `NAME`, which its token then selects "+
-				"(default: the user may use all); with token, revoke or remove: fail unless the user is bound to it")
+			flags.Var(new(nonEmpty), "database", "with add: scope the user to the database `NAME`, "+
+				"which its token then selects (default: the user may use all); "+
+				"with token, revoke or remove: fail unless the user is scoped to it")
 			flags.String("ttl", "", "lifetime of the token, or with set of the user, `DURATION` such as 90d, or never (the default)")
 			flags.String("label", "", "description of the token in lists, `TEXT`; with revoke: revoke only this token")
 			flags.Var(single{new(nonEmpty)}, "id", "with revoke: revoke only the token with this `ID`, which the action tokens shows")
