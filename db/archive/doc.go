@@ -1,5 +1,5 @@
-// Package archive, which is for rsqld's own use, stores the history of a cluster in an object store and restores any
-// moment of it.
+// Package archive, which is for rsqld's own use except for [Store] and [Directory], stores the history of a cluster in
+// an object store and restores any moment of it. A program that embeds a node passes a Store in db.Config.Archive.
 //
 // # Model
 //
