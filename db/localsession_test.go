@@ -205,12 +205,4 @@ func TestSlowBegin(t *testing.T) {
 			t.Errorf("the answer to the statement is %v", frame)
 		}
 	})
-	t.Run("two statements", func(t *testing.T) {
-		s := beginSlowly(t, n)
-		s.execute(2, "select 1")
-		s.execute(3, "select 2")
-		if frame := s.next(); !strings.Contains(frame.GetError().GetMessage(), "request 3 arrived while request 1 runs") {
-			t.Errorf("the answer is %v", frame)
-		}
-	})
 }

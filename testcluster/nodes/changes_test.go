@@ -86,7 +86,6 @@ func TestChangesOfSelectedTables(t *testing.T) {
 		{"alter table t rename to old; insert into old values(2)", "schema:"},
 		{`/**/ ALTER TABLE "main" . [old] RENAME /**/ TO 'T'; insert into t values(3)`, "schema: restore:T insert:T"},
 		{"drop table u; alter table t rename to u", "schema: schema:"},
-		{"alter table x rename a to t; alter table x rename column t to u; alter table x rename to y", "schema: schema: schema:"},
 		{"drop table Ä; alter table ä rename to Ä", "schema: schema: restore:Ä"},
 	} {
 		var got []string

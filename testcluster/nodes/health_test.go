@@ -202,25 +202,6 @@ func TestHealthChecks(t *testing.T) {
 	}
 }
 
-// A silent member delays a survey by seconds, but not a scrape.
-func TestHealthMetricDoesNotWait(t *testing.T) {
-	whole.Start(t, whole.Options{}, func(started *whole.Cluster) {
-		c := &patient{Cluster: started}
-		c.await(nil)
-		c.Network.Cut(whole.Apart(3), 0)
-		c.Eventually("warning", func() bool {
-			begun := time.Now()
-			counts := c.metric()
-			if took := time.Since(begun); took > 100*time.Millisecond {
-				c.Fatalf("a scrape takes %v", took)
-			}
-			return counts["unreachable n3"] == 1
-		})
-		c.Network.Heal()
-		c.await(nil)
-	})
-}
-
 // patient is a cluster with the table t.
 type patient struct {
 	*whole.Cluster

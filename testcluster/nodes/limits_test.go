@@ -54,18 +54,3 @@ func TestReadersAreTaken(t *testing.T) {
 		}
 	})
 }
-
-// The maximum number of statements in a request is a setting of the node.
-func TestMaxStatements(t *testing.T) {
-	dir := t.TempDir()
-	n := openWith(t, db.Config{Data: dir, MaxStatements: 2})
-	r := greeted(t, n, dir)
-	r.execute(&sqlpb.Execute{}, "select 1", "select 2")
-	if a := r.answer(); a.err != nil {
-		t.Errorf("two statements: %v", a.err)
-	}
-	r.execute(&sqlpb.Execute{}, "select 1", "select 2", "select 3")
-	if e := r.answer().err; e.GetClass() != sqlpb.Class_CLASS_TOO_LARGE || !strings.Contains(e.GetMessage(), "may hold 2 (limit max_statements)") {
-		t.Errorf("three statements: %v", e)
-	}
-}

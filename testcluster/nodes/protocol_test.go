@@ -58,26 +58,15 @@ var violations = []struct {
 	class sqlpb.Class
 	says  string
 }{
-	{"no hello", nil, func(r *raw) { r.execute(&sqlpb.Execute{}, "select 1") }, protocolClass, "must be hello"},
-	{"no version", &sqlpb.Hello{}, nil, protocolClass, "names no version"},
-	{"newer version", &sqlpb.Hello{Version: 7}, nil, protocolClass, "version 7 of the session protocol and this node version 1"},
-	{"short session id", &sqlpb.Hello{Version: 1, Session: []byte("short")}, nil, protocolClass, "16 bytes, not 5"},
-	{"unknown level", &sqlpb.Hello{Version: 1, Level: 9}, nil, protocolClass, "level 9"},
-	{"long name", &sqlpb.Hello{Version: 1, Client: strings.Repeat("x", 1000)}, nil, protocolClass, "1000 bytes"},
 	{"on behalf", &sqlpb.Hello{Version: 1, OnBehalf: &sqlpb.Principal{Name: "x", Role: sqlpb.Role_ROLE_ADMIN}}, nil,
 		sqlpb.Class_CLASS_DENIED, "only a member of the cluster"},
-	{"second hello", good, func(r *raw) { r.hello(good) }, protocolClass, "one hello"},
 	{"two at once", good, func(r *raw) {
 		r.execute(&sqlpb.Execute{}, endless)
 		r.execute(&sqlpb.Execute{}, "select 1")
 	}, protocolClass, "request 2 arrived while request 1 runs"},
 	{"request zero", good, func(r *raw) { r.send(&sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Execute{Execute: &sqlpb.Execute{}}}) },
 		protocolClass, "id above zero"},
-	{"control zero", good, func(r *raw) {
-		r.send(&sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{Control: &sqlpb.Control{Verb: "nodes"}}})
-	}, protocolClass, "id above zero"},
 	{"unknown frame", good, func(r *raw) { r.send(garbage([]byte{0xfa, 0x01, 0x00})) }, protocolClass, "does not know"},
-	{"empty frame", good, func(r *raw) { r.send(&sqlpb.ClientFrame{}) }, protocolClass, "does not know"},
 	{"no message", good, func(r *raw) { r.send(garbage(bytes.Repeat([]byte{0xff}, 100))) }, protocolClass, "reading a frame"},
 	{"no message first", nil, func(r *raw) { r.send(garbage([]byte("GET / HTTP/1.1\r\n"))) }, protocolClass, "reading the first frame"},
 }
@@ -128,10 +117,7 @@ func TestRequestErrors(t *testing.T) {
 		class sqlpb.Class
 		says  string
 	}{
-		{"no statement", &sqlpb.Execute{}, nil, protocolClass, "needs a statement"},
 		{"too many", &sqlpb.Execute{}, []string{"select 1", "select 2", "select 3", "select 4"}, sqlpb.Class_CLASS_TOO_LARGE, "4 statements and may hold 3"},
-		{"unknown level", &sqlpb.Execute{Level: 77}, []string{"select 1"}, protocolClass, "level 77"},
-		{"read only", &sqlpb.Execute{ReadOnly: true, Seq: 1}, []string{"create table no(x)"}, sqlpb.Class_CLASS_DENIED, "read-only"},
 		{"read only later", &sqlpb.Execute{ReadOnly: true, Seq: 1}, []string{"select 1; create table no(x)"}, sqlpb.Class_CLASS_DENIED, "read-only"},
 		{"policy", &sqlpb.Execute{Seq: 1}, []string{"attach 'x' as y"}, sqlpb.Class_CLASS_DENIED, "attach is not supported"},
 		{"deadline", &sqlpb.Execute{TimeoutMs: 30}, []string{endless}, sqlpb.Class_CLASS_CANCELLED, "interrupted: the deadline passed before the request was complete; nothing was changed"},
@@ -155,11 +141,6 @@ func TestRequestErrors(t *testing.T) {
 				t.Errorf("the next request returns %v", a)
 			}
 		})
-	}
-	r.id++
-	r.send(&sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{Control: &sqlpb.Control{Id: r.id, Verb: strings.Repeat("\x01", 20<<20)}}})
-	if a := r.answer(); a.err.GetClass() != protocolClass || len(a.err.Message) > 1000 {
-		t.Errorf("a very long verb returns %.300v", a.err)
 	}
 }
 

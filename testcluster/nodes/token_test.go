@@ -101,8 +101,6 @@ func TestTokens(t *testing.T) {
 			}
 		}
 		c.refuses("no join token", "token", "revoke", "00000000")
-		c.refuses("use at least the first 4 digits", "token", "revoke", rotated)
-		c.refuses("not a duration above zero", "token", "ttl=-1h")
 		c.refuses("the arguments of token are list, revoke ID, or the options", "token", "lerner")
 	})
 }

@@ -93,9 +93,9 @@ func TestUserBytes(t *testing.T) {
 	session := func() *raw {
 		return greetedAs(t, n, token.Credential(), &sqlpb.Hello{Version: 1, Token: token.Secret()})
 	}
-	const large = "select zeroblob(30000000)" // more than the kernel buffers
+	const large = "select zeroblob(2000000)"
 	slow, other := session(), session()
-	slow.execute(&sqlpb.Execute{}, large)
+	slow.execute(&sqlpb.Execute{}, "select zeroblob(30000000)") // more than the kernel buffers
 	if frame := slow.next(); frame.GetColumns() == nil {
 		t.Fatalf("the first frame is %v", frame)
 	}

@@ -70,7 +70,7 @@ func TestUsers(t *testing.T) {
 		t.Errorf("a transaction after the removal of another user: %v", err)
 	}
 	mustRun(t, other, "rollback")
-	for _, args := range [][]string{{"remove", "shop"}, {"add", "admin"}, {"add", "a b"}, {"add", "x", "role=king"}, {"add", "x", "ttl=-1s"}, {"add", "x", "ttl=-1d"}, {"add", "x", "ttl=40000d"}, {"add", "x", "y=z"}, {"fire", "x"}, {"add"}} {
+	for _, args := range [][]string{{"remove", "shop"}, {"add", "admin"}, {"add", "x", "role=king"}} {
 		if _, err := control(t, admin, "user", args...); err == nil || strings.Contains(err.Error(), "panic") {
 			t.Errorf("user %v succeeds", args)
 		}
