@@ -265,7 +265,8 @@ func TestBindingOfRelayedSession(t *testing.T) {
 	}
 }
 
-// FuzzJoinRequest sends arbitrary join requests without a valid proof. The node refuses all of them and admits no member.
+// FuzzJoinRequest sends arbitrary join requests without a valid proof. The node refuses all of them and admits no
+// member.
 func FuzzJoinRequest(f *testing.F) {
 	n := openUnit(f)
 	for _, r := range []*joinpb.JoinRequest{

@@ -9,8 +9,8 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// A closing node completes the requests and the transactions that have begun. It refuses all others, and clients send them
-// to other nodes.
+// A closing node completes the requests and the transactions that have begun. It refuses all others, and clients send
+// them to other nodes.
 func TestCloseCompletesRequests(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -14,7 +14,8 @@ import (
 // rights contains all that decides which verbs a session may use.
 type rights struct {
 	user string
-	// role is that of the session. It is below userRole if the client's node is a learner. Both are 0 after a revocation.
+	// role is that of the session. It is below userRole if the client's node is a learner. Both are 0 after a
+	// revocation.
 	role, userRole identity.Role
 	database       string  // to which the user is bound, or ""
 	node           raft.ID // to which the client is connected

@@ -77,8 +77,8 @@ func (s *Session) quickHere(x *sqlpb.Execute) (answer []*sqlpb.ServerFrame) {
 	return s.quick(x)
 }
 
-// quickAnswer is the answer to a read. It implements read.Sink. It contains its frames, so that most answers need only one
-// allocation for them.
+// quickAnswer is the answer to a read. It implements read.Sink. It contains its frames, so that most answers need only
+// one allocation for them.
 type quickAnswer struct {
 	request uint64
 	frames  [3]sqlpb.ServerFrame
