@@ -158,10 +158,16 @@ func (mg *Manager) makeVoter(ctx context.Context, id, instead raft.ID) *fault.Er
 // prepareVoter ensures that a learner has durably stored what a voter needs: the content of the database and the
 // authority's key.
 func (mg *Manager) prepareVoter(ctx context.Context, id raft.ID) *fault.Error {
-	if len(mg.lagging(ctx, []raft.ID{id})) > 0 {
-		return fault.Protocol("node %d lags: it has all entries but has not applied them; promote it after it has caught up (.nodes shows its lag)", id)
+	commit := mg.replica.Status().Commit
+	if len(mg.lagging(ctx, []raft.ID{id})) == 0 {
+		return mg.trust.SendKey(ctx, id)
 	}
-	return mg.trust.SendKey(ctx, id)
+	// A learner that has just stalled still counts as caught up.
+	if status := mg.replica.Status(); progressOf(&status, id).Match < commit {
+		return fault.Protocol("%s", mg.lagText(&status, id))
+	}
+	return fault.Protocol("node %d lags: it has all entries but has not applied them; "+
+		"promote it after it has caught up (.nodes shows its lag)", id)
 }
 
 // setLearner stores whether a member is a permanent learner.
