@@ -22,43 +22,54 @@ import (
 // Programs do not notice this as long as its members remain, which apidiff does not examine.
 var movedType = regexp.MustCompile(`^- \.(/\S+)\.(\w+): changed from (\w+) to \S+/internal/\S+$`)
 
-// ofMovedType matches the report about a constant or a field of such a type. The package of the old type is omitted if
-// it is the same.
-var ofMovedType = regexp.MustCompile(`^- \.(/[^.]+)\.(\S+): changed from (?:(\S+)\.)?(\w+) to (\S+/internal/\S+)$`)
+// changedType matches a report that a name has another type. apidiff omits the path of types in the name's own package.
+var changedType = regexp.MustCompile(`^- \.(/[^.]+)\.(\S+): changed from (.+) to (.+)$`)
 
-// checkOfMoved reports whether a line of apidiff is about a constant or a field whose old type is an alias for its new
-// one. It compares the value of a constant with that in a release.
-func checkOfMoved(t *testing.T, source, line string) bool {
-	match := ofMovedType.FindStringSubmatch(strings.TrimSpace(line))
+// namedType matches an exported name in the text of a type, with the path of its package.
+var namedType = regexp.MustCompile(`(?:([\w./]+)\.)?\b([A-Z]\w*)`)
+
+// checkMoved reports whether a line of apidiff says only that types have moved. It then compares the members of a moved
+// type, and the value of a constant, with those in a release.
+func checkMoved(t *testing.T, source, line string) bool {
+	line = strings.TrimSpace(line)
+	match := changedType.FindStringSubmatch(line)
 	if match == nil {
 		return false
 	}
 	path, name := module+match[1], match[2]
-	if loadType(t, root, cmp.Or(match[3], path), match[4]).String() != match[5] {
+	if withoutAliases(t, source, path, match[3]) != withoutAliases(t, source, path, match[4]) {
 		return false
 	}
-	if before, is := loadObject(t, source, path, name).(*types.Const); is {
+	switch before := loadObject(t, source, path, name).(type) {
+	case *types.TypeName:
+		checkMembers(t, source, typeName{path, name})
+	case *types.Const:
 		now, is := loadObject(t, root, path, name).(*types.Const)
 		return is && now.Val().ExactString() == before.Val().ExactString()
 	}
 	return true
 }
 
-// checkMoved reports whether a line of apidiff is about a moved type, and then compares its members with those in a
-// release.
-func checkMoved(t *testing.T, source, line string) bool {
-	// A signature with a moved type is reported with the same text twice. The type has a line of its own.
-	if _, change, found := strings.Cut(strings.TrimSpace(line), ": changed from "); found {
-		if from, to, _ := strings.Cut(change, " to "); from == to {
-			return true
+// withoutAliases replaces each name in the text of a type by that of its definition in the checkout. path is that of
+// the names which have none.
+func withoutAliases(t *testing.T, source, path, text string) string {
+	return namedType.ReplaceAllStringFunc(text, func(name string) string {
+		match := namedType.FindStringSubmatch(name)
+		switch path := cmp.Or(match[1], path); {
+		case !strings.HasPrefix(path, module):
+		case strings.Contains(path, "/internal/"): // programs know it only by an alias, so it may move again
+			for _, alias := range internalAliases(t, source) {
+				if loadType(t, source, alias.path, alias.name).String() == name {
+					return loadType(t, root, alias.path, alias.name).String()
+				}
+			}
+		default:
+			if now, is := loadObject(t, root, path, match[2]).(*types.TypeName); is {
+				return types.Unalias(now.Type()).String()
+			}
 		}
-	}
-	match := movedType.FindStringSubmatch(strings.TrimSpace(line))
-	if match == nil || match[2] != match[3] {
-		return checkOfMoved(t, source, line)
-	}
-	checkMembers(t, source, typeName{module + match[1], match[2]})
-	return true
+		return name
+	})
 }
 
 // typeName names a type by the import path of its package.
@@ -77,6 +88,9 @@ func checkMembers(t *testing.T, source string, of typeName) {
 // internalAliases returns the exported types that a release already has as aliases for internal ones. apidiff reports
 // their removal, but nothing about their members.
 func internalAliases(t *testing.T, source string) (aliases []typeName) {
+	if aliases, isKnown := aliasesOf[source]; isKnown {
+		return aliases
+	}
 	list, err := release.Run(source, "go", "list", "-f", "{{.ImportPath}} {{.Imports}}", "./...")
 	check(t, err)
 	for line := range strings.Lines(list) {
@@ -92,8 +106,12 @@ func internalAliases(t *testing.T, source string) (aliases []typeName) {
 			}
 		}
 	}
+	aliasesOf[source] = aliases
 	return aliases
 }
+
+// aliasesOf contains the results of internalAliases. Only TestAPI uses it.
+var aliasesOf = map[string][]typeName{}
 
 func loadType(t *testing.T, source, path, name string) types.Type {
 	return types.Unalias(loadObject(t, source, path, name).Type())

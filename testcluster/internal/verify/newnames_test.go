@@ -12,7 +12,7 @@ import (
 )
 
 // forUsers matches a name in the packages for users, which may grow.
-var forUsers = regexp.MustCompile(`^(db|db/control|db/driver|db/httpapi|db/rsqldtest|testcluster(/[^.]+)?)(\.|$)`)
+var forUsers = regexp.MustCompile(`^(db|db/control|db/driver|db/httpapi|db/rsqldtest|testcluster)(\.|$)`)
 
 // addition matches the report of apidiff about a new name or package.
 var addition = regexp.MustCompile(`^- (?:\./|package ` + regexp.QuoteMeta(module) + `/)(\S+): added$`)

@@ -38,5 +38,6 @@ var reasons = []reason{
 		"a node writes only to the directory that it has locked"},
 	{"db/engine", "Config.Guard", "a node writes only to the directory that it has locked"},
 	{"db/changes", "Config.Guard", "a node writes only to the directory that it has locked"},
+	{"testcluster/nodes", ".", "it has only tests"},
 	{"db/archive/s3", "Options.Logger", "it warns of ignored settings"},
 }
