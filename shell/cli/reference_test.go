@@ -231,7 +231,10 @@ func TestSettings(t *testing.T) {
 
 // checkValues proves that a setting accepts its words and its bounds, and no number beyond them.
 func checkValues(t *testing.T, s clusterSetting) {
-	accepts := func(value string) bool { return engine.CheckSettings(map[string]string{s.name: value}) == nil }
+	accepts := func(value string) bool {
+		plain, err := engine.SettingsInBytes(map[string]string{s.name: value})
+		return err == nil && engine.CheckSettings(plain) == nil
+	}
 	for part := range strings.SplitSeq(s.values, ", ") {
 		for i, bound := range strings.Split(strings.TrimSuffix(part, " or more"), " to ") {
 			if !accepts(bound) {

@@ -42,11 +42,12 @@ var clusterSettings = withOverrides([]clusterSetting{
 		"how long a write may hold the write lock if other writers wait; node uses --transaction-time"},
 	{engine.SettingReaderTimeout, "node", "node, 100ms or more",
 		"the maximum duration of a read; node uses --reader-timeout"},
-	{engine.SettingMaxRows, "10000000", "1 or more",
+	{engine.SettingMaxRows, "10000000", "off, 1 or more",
 		"rows that one log entry changes, including those of triggers, foreign keys and FTS5" + onlyIfSet},
-	{engine.SettingMaxSteps, "150000000", "1000 or more",
+	{engine.SettingMaxSteps, "150000000", "off, 1000 or more",
 		"steps of SQLite's virtual machine for one statement of an entry, rounded to hundreds" + onlyIfSet},
-	{engine.SettingMaxBytes, "4294967296", "1000000000 or more", "bytes of the pages that a write may change" + onlyIfSet},
+	{engine.SettingMaxBytes, "4294967296", "off, 1000000000 or more",
+		"bytes of the pages that a write may change" + onlyIfSet},
 	{engine.SettingLightSteps, "2000000", "5000 or more",
 		"steps of an ordinary request; one that exceeds this or the next two limits is heavy"},
 	{engine.SettingLightRows, "20000", "1 or more", "rows that an ordinary request changes"},
@@ -89,7 +90,7 @@ func printSettings(w io.Writer) {
 }
 
 // onlyIfSet ends the description of a limit whose default does not bind long writes.
-const onlyIfSet = "; it applies only if you set it, although .status shows a number"
+const onlyIfSet = "; .status shows a number even while it is off"
 
 // shownDefault returns the default for help and for the reference. A write becomes a long one far below the initial
 // value of a limit with onlyIfSet, so that limit is in effect off.

@@ -14,12 +14,20 @@ var sizeSettings = []string{
 	SettingDatabaseBytes,
 }
 
-// SettingsInBytes returns a copy of settings in which sizes such as 1GiB are plain numbers. Commands must contain this
-// form, which all execution versions read.
+// optionalLimits are the settings that bound a long write only if they are set.
+var optionalLimits = []string{SettingMaxRows, SettingMaxSteps, SettingMaxBytes}
+
+// SettingsInBytes returns a copy of settings in which sizes such as 1GiB are plain numbers, and a limit that is off
+// is empty. Commands must contain this form, which all execution versions read.
 func SettingsInBytes(values map[string]string) (map[string]string, error) {
 	plain := maps.Clone(values)
+	for _, name := range optionalLimits {
+		if plain[name] == "off" {
+			plain[name] = ""
+		}
+	}
 	for _, name := range sizeSettings {
-		if value := values[name]; value != "" && value != SettingDefaults[name] {
+		if value := plain[name]; value != "" && value != SettingDefaults[name] {
 			bytes, err := size.Parse(value)
 			if err != nil {
 				return nil, fmt.Errorf("setting %q: %w", name, err)

@@ -1,0 +1,23 @@
+package model
+
+import (
+	"maps"
+	"testing"
+)
+
+func TestSettingsInBytes(t *testing.T) {
+	got, err := SettingsInBytes(map[string]string{
+		"sql.max_rows": "off", "sql.max_steps": "off", "sql.max_bytes": "off",
+		"sql.max_value_bytes": "2MiB", "sql.foreign_keys": "off",
+	})
+	want := map[string]string{
+		"sql.max_rows": "", "sql.max_steps": "", "sql.max_bytes": "",
+		"sql.max_value_bytes": "2097152", "sql.foreign_keys": "off",
+	}
+	if err != nil || !maps.Equal(got, want) {
+		t.Errorf("got %v, %v; want %v", got, err, want)
+	}
+	if _, err := SettingsInBytes(map[string]string{"sql.max_value_bytes": "off"}); err == nil {
+		t.Error("a limit that always applies was turned off")
+	}
+}
