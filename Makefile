@@ -178,7 +178,7 @@ ARCHIVE_SEEDS ?= 1000
 DISK_SEEDS    ?= 200
 ENTRIES       ?= 100000
 
-## Simulate SEEDS (300) clusters of cores and a tenth of it of whole nodes, with a minute of
+## Simulate SEEDS (300) Raft clusters and a tenth as many of whole nodes, with a minute of
 ## faults each, and ARCHIVE_SEEDS (1,000) archives
 sim: $(call parts,sim-nodes sim-leaders sim-archive)
 	@$(TEST) -v -timeout 0 -run '^TestSim$$' ./testcluster/sim -seeds $(SEEDS) -seconds 60
@@ -328,7 +328,7 @@ figures: $(call parts,figures-page)
 figures-page: build
 	@$(TEST) --module=testcluster/page -v -tags figures -timeout 10m -run '^TestFigure' .
 
-## Measure all workloads on three processes, and reads in one, beside the program RSQLD_FLOOR
+## Measure all workloads on three processes, and embedded reads (RSQLD_FLOOR: a program to compare)
 bench:
 	@$(TEST) -v -tags figures -timeout 30m -run '^TestFigureBench$$' $(FIGURES)
 
@@ -364,7 +364,7 @@ VERSION := $(shell sed -n 's/^const Version = "\(.*\)"$$/\1/p' db/version.go)
 # PROGRAM is the directory of the main package of releases.
 PROGRAM ?= deploy/program
 
-## Build bin/rsqld as it is released, with the previous version of SQLite
+## Build bin/rsqld as it is released, which also contains the previous version of SQLite
 program:
 	@$(TEST) --module=deploy/program ./...
 	@$(GO) build -C deploy/program -o ../../$(BINARY) .

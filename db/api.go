@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/internal/node/join"
 	"github.com/rsqld/rsqld/db/metric"
@@ -25,6 +26,11 @@ func Init(ctx context.Context, address, secret string) (cluster [16]byte, create
 // It does not need a node. See engine.PrepareRestore.
 func PrepareRestore(ctx context.Context, source, target string) (engine.Restorable, error) {
 	return engine.PrepareRestore(ctx, source, target)
+}
+
+// ArchiveProgram describes a program with the execution versions of Config.Versions for an archive.
+func ArchiveProgram(versions []engine.Version) archive.Program {
+	return archive.Program{Version: Version, Executions: versions}
 }
 
 // Metrics returns the metrics of the node. docs/reference.md lists them.

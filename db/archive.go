@@ -85,11 +85,6 @@ func (a archived) restoreKey() (authority, key []byte) {
 	return authority, key
 }
 
-// ArchiveProgram describes a program with the execution versions of Config.Versions for an archive.
-func ArchiveProgram(versions []model.Version) archive.Program {
-	return archive.Program{Version: Version, Executions: versions}
-}
-
 // archiveKeep returns for how long this node would keep the moments of its archive, or 0 if it has none.
 func (n *Node) archiveKeep() time.Duration {
 	if n.config.Archive == nil {

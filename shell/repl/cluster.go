@@ -203,7 +203,8 @@ func dotCA(ctx context.Context, s *Shell, args []string) error {
 		return err
 	}
 	if !finish {
-		fmt.Fprintln(s.Stderr, "-- next: replace the credentials listed in the column old_authority of `rsqld user list`, then run `rsqld ca rotate --finish`")
+		fmt.Fprintln(s.Stderr, "-- next: replace the credentials listed in the column old_authority of "+
+			"`rsqld user list`, then run `rsqld ca rotate --finish` with a new one")
 	}
 	return nil
 }

@@ -33,14 +33,16 @@
 //  7. The leader's result returns through the store to its session, and through the relay to the follower. That waits
 //     until it has applied the entry too, and answers the client.
 //
+// docs/contributing/internals.md follows a read, a transaction and a long write in the same way.
+//
 // # Parts
 //
 // These serve clients:
 //
 //	session    frames, logins, requests, transactions, and relays to the leader
-//	admin      the control verbs, backups, dumps and the change feed
+//	admin      the requests that are not SQL, such as those for users, members, backups and the change feed
 //	access     roles and the audit log
-//	store      the write lock, proposals, the leader's transaction, uploads, execution versions
+//	store      the write lock, proposals, the leader's transaction, restores and upgrades
 //	longwrite  lets all members execute a long write, and decides whether it gets an entry
 //
 // These keep the cluster together:

@@ -78,7 +78,7 @@ func (r *Restorable) warnActions(conn *sqlite.Conn, database string) error {
 		r.warn("foreign keys of %d tables have ON DELETE actions, which new sessions execute here by default, "+
 			"also for REPLACE and DROP TABLE; if the program has never turned foreign keys on, "+
 			"run `rsqld set %s=off`, or add foreign_keys=off to its data source name; "+
-			"a stand-in for a Go driver needs neither, because it has the default of that driver",
+			"a drop-in replacement for a Go driver needs neither, because it has the default of that driver",
 			tables, model.ForeignKeysSetting(database))
 	}
 	return err
@@ -121,8 +121,8 @@ func (r *Restorable) warnBlobs(conn *sqlite.Conn, table schemaRow, objects []sch
 		r.warn("table %q has blobs, which LIKE and GLOB never match here in its indexes, CHECK constraints and "+
 			"generated columns: write CAST(column AS TEXT) in those definitions", table.name)
 	default:
-		r.warn("table %q has blobs in a text column, which LIKE and GLOB match here only with the stand-in for "+
-			"mattn/go-sqlite3, or after PRAGMA like_blobs=on", table.name)
+		r.warn("table %q has blobs in a text column, which LIKE and GLOB match here only with the "+
+			"drop-in replacement for mattn/go-sqlite3, or after PRAGMA like_blobs=on", table.name)
 	}
 	return err
 }
