@@ -26,6 +26,7 @@ func TestCursorMemory(t *testing.T) {
 	received, last := 0, ""
 	for lines := bufio.NewScanner(response.Body); lines.Scan(); {
 		if received++; received%50_000 == 0 {
+			runtime.GC() // the amount of garbage depends on GOGC
 			runtime.ReadMemStats(&memory)
 			highest = max(highest, memory.HeapAlloc)
 		}
