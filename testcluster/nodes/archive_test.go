@@ -121,6 +121,7 @@ func TestArchive(t *testing.T) {
 // TestArchiveClock proves that a clock that was years ahead for a moment loses nothing: all indexes can be restored, and so can
 // times before and after.
 func TestArchiveClock(t *testing.T) {
+	long(t)
 	t.Parallel()
 	store, dir := archive.Directory(t.TempDir()), t.TempDir()
 	var ahead atomic.Int64

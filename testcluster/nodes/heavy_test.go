@@ -22,6 +22,7 @@ func insertRows(rows string) string {
 
 // Every node lists a write without end. Other clients read meanwhile, and cancelling it ends it without effect.
 func TestCancelHeavy(t *testing.T) {
+	long(t)
 	t.Parallel()
 	withCluster(t, whole.Options{RealTime: true}, func(t *testing.T, c *cluster) {
 		mustRun(t, c.open(0), "create table t(a)")

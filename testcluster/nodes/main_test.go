@@ -84,3 +84,11 @@ func documented(t *testing.T, page, header string) (names []string) {
 	}
 	return names
 }
+
+// long leaves a test to make long.
+func long(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("too long for -short")
+	}
+}

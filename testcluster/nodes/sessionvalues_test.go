@@ -221,6 +221,7 @@ func testTransactionTexts(t *testing.T, conn *driver.Conn) {
 // PRAGMA foreign_keys and last_insert_rowid() apply to a session on whichever node its requests are executed, with the
 // same effect as in SQLite. They remain in effect when the session moves to another node.
 func TestSessionValues(t *testing.T) {
+	long(t)
 	t.Parallel()
 	part := func(name string, test func(t *testing.T, c *cluster, leader, follower int)) {
 		t.Run(name, func(t *testing.T) {

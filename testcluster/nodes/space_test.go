@@ -33,6 +33,7 @@ func onDisks(disks []fakeDisk) whole.Options {
 // A node that has no free space besides the reserve accepts deletions and settings, and refuses other writes. Its database
 // file becomes smaller after a deletion.
 func TestReserve(t *testing.T) {
+	long(t)
 	dir, disk := t.TempDir(), new(fakeDisk)
 	disk.free.Store(fakeDiskSize)
 	n := openWith(t, db.Config{Data: dir, DiskSpace: disk.space})

@@ -17,6 +17,7 @@ import (
 
 // TestCopiesOfVectors proves that a dump, a backup, an archive and the change feed keep the bits of vectors and a vector index.
 func TestCopiesOfVectors(t *testing.T) {
+	long(t)
 	t.Parallel()
 	store, dir := archive.Directory(t.TempDir()), t.TempDir()
 	n := openWith(t, db.Config{Data: dir, Archive: store, Settings: map[string]string{"changes.keep": "1h"}})

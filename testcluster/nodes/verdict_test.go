@@ -170,14 +170,12 @@ func TestEntryFailsEverywhere(t *testing.T) {
 
 // If any voter executes an entry, the write succeeds and the others heal, even if they are the majority.
 func TestEntryFailsSomewhere(t *testing.T) {
+	long(t)
 	inEachDatabase(t, whole.Options{}, func(c *poisoned) {
 		var rows []string
 		for i, step := range slices.Concat(applySteps, applySteps) {
 			leader, follower := c.Leader().Number(), c.Follower().Number()
 			cases := [][]int{{follower}, {leader}, {leader, follower}, {follower, 6 - leader - follower}}
-			if testing.Short() {
-				cases = cases[i%4:][:1]
-			}
 			for _, nodes := range cases {
 				c.poison.Store(&poison{step: step, panics: i >= len(applySteps), nodes: nodes})
 				mustRun(c, c.session(leader, follower, 6-leader-follower), poisonedWrite)
@@ -334,6 +332,7 @@ func TestRecoveryKeepsExecutedWrite(t *testing.T) {
 // While a database waits, the others continue, and nothing takes away what it needs. The remedy of the status ends the
 // wait.
 func TestOnlyOneDatabaseWaits(t *testing.T) {
+	long(t)
 	t.Parallel()
 	shortLog := func(_ int, config *db.Config) {
 		config.LogSegmentBytes, config.LogKeepBytes, config.LogKeepTime = 16<<10, 16<<10, time.Second

@@ -25,10 +25,11 @@ func (c *Cluster) work(clients ...*Client) {
 // TestRestore proves that the cluster has the content of the backup after a restore, and that open sessions can
 // continue to write, for all faults between two pieces of the file and before the entry that restores it.
 func TestRestore(t *testing.T) {
+	long(t)
 	Run(t, Options{Seed: 1}, func(c *Cluster) {
 		client, other := c.Client(1, 2, 3), c.Client(2, 3, 1)
 		c.work(client, other)
-		for i, harm := range []struct {
+		for _, harm := range []struct {
 			name string
 			left int // remaining pieces
 			do   func()
@@ -45,9 +46,6 @@ func TestRestore(t *testing.T) {
 				c.Eventually("fourth voter", func() bool { return len(c.Leader().db.Status().Raft.Configuration.Voters) == 4 })
 			}},
 		} {
-			if testing.Short() && i%3 != 1 {
-				continue
-			}
 			backup, err := client.Backup()
 			c.must(err)
 			c.work(client, other)
@@ -115,6 +113,7 @@ func (c *Cluster) uploads() (count int) {
 // TestUploads proves that a cluster accepts one file at a time, that an idle upload can be replaced by another one, and
 // that it is removed from all nodes after some time.
 func TestUploads(t *testing.T) {
+	long(t)
 	Run(t, Options{Seed: 1}, func(c *Cluster) {
 		client, other := c.Client(1), c.Client(2)
 		first, err := client.Backup()
@@ -158,6 +157,7 @@ const uploadRest = 11 * time.Second
 // TestRestoreLargerThanLog proves that a restored file may be larger than the log. A node that was down in the meantime
 // gets the incomplete or complete file in a snapshot.
 func TestRestoreLargerThanLog(t *testing.T) {
+	long(t)
 	const limit = 1 << 20
 	configure := func(_ int, config *db.Config) { config.LogMaxBytes, config.LogSegmentBytes = limit, 0 }
 	Run(t, Options{Configure: configure}, func(c *Cluster) {

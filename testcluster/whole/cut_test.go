@@ -11,12 +11,10 @@ import (
 // and that its next request is executed and returns its own result. It tests clients of the leader and of a follower,
 // with and without a change of the leader after the cut.
 func TestCutAfterEveryFrame(t *testing.T) {
+	long(t)
 	for _, relayed := range []bool{false, true} {
 		for _, moves := range []bool{false, true} {
 			t.Run(fmt.Sprintf("relayed=%v,moves=%v", relayed, moves), func(t *testing.T) {
-				if testing.Short() && !(relayed && moves) {
-					t.Skip("too long for -short")
-				}
 				Run(t, Options{Seed: 1}, func(c *Cluster) {
 					for _, kind := range Kinds {
 						for _, direction := range []Direction{ToNode, ToClient} {

@@ -35,7 +35,8 @@ func (c *Cluster) stopUnevenly() {
 
 // The first statements wait for the cluster for longer than any timeout of a request, and see all acknowledged rows.
 func TestEmbeddedRestartInAnyOrder(t *testing.T) {
-	for _, order := range [][]int{{1, 2, 3}, {1, 3, 2}, {2, 1, 3}, {2, 3, 1}, {3, 1, 2}, {3, 2, 1}} {
+	orders := [][]int{{1, 2, 3}, {3, 2, 1}, {1, 3, 2}, {2, 1, 3}, {2, 3, 1}, {3, 1, 2}}
+	for _, order := range sized(orders[:2], orders) {
 		t.Run(fmt.Sprint(order), func(t *testing.T) {
 			t.Parallel()
 			Start(t, Options{Nodes: 3}, func(c *Cluster) {

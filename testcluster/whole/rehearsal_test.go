@@ -203,6 +203,7 @@ func (s *stage) shown() control.LongWrite {
 // A tenant's write outlasts all default timeouts. Meanwhile only the writers of its database wait, and the archive does
 // not have it.
 func TestLongWriteDelaysOnlyItsWriters(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for form, database := range map[string]string{"script": "default", "transaction": "shop"} {
 		t.Run(form, func(t *testing.T) {
@@ -293,6 +294,9 @@ func TestLongWriteIsEnded(t *testing.T) {
 			return errors.Join(s.fill(s.voter()), s.fill(s.Node(s.voter().number%3+1)))
 		}, "disk is full: node"},
 	} {
+		if testing.Short() && name != "cancel" && name != "a revocation in default" && name != "the leader's disk" {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			onStage(t, test.database, 0, func(s *stage) {
 				s.must(s.Admin().Control("set", "sql.transaction_time=2s"))

@@ -78,6 +78,7 @@ func (c *Cluster) connects(credential *identity.Credential, node int) error {
 // a credential that is valid at the time. A voter and a learner that were stopped until their certificates had expired
 // can return, and certificates that the old key signs are refused.
 func TestRotation(t *testing.T) {
+	long(t)
 	const lifetime, rest = 4 * time.Second, 100 * time.Millisecond
 	configure := func(node int, config *db.Config) {
 		config.CertificateLifetime, config.Learner = lifetime, node >= 4

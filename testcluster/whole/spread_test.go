@@ -25,6 +25,7 @@ func touching(node int) Way { return func(from, to int) bool { return from == no
 
 // TestReadsScale proves that running programs with one address send their reads to learners that join, within ten seconds.
 func TestReadsScale(t *testing.T) {
+	long(t)
 	for name, test := range map[string]struct {
 		readers         int
 		rest, roundTrip time.Duration
@@ -33,9 +34,6 @@ func TestReadsScale(t *testing.T) {
 		"idle pool":      {8, 20 * time.Millisecond, 0}, // a few connections do most of the work
 	} {
 		t.Run(name, func(t *testing.T) {
-			if testing.Short() && test.roundTrip > 0 {
-				t.Skip("too long for -short")
-			}
 			Run(t, withLearners, func(c *Cluster) {
 				c.Network.Place(0, test.roundTrip)
 				spread := c.Pool(driver.Config{Spread: true}, test.readers, test.rest, 1)
@@ -61,6 +59,7 @@ func TestReadsScale(t *testing.T) {
 // TestLearnerFails proves that no request fails when a learner is stopped, killed, paused, cut off or removed, that later reads do
 // not wait for it, and that they return when it is back.
 func TestLearnerFails(t *testing.T) {
+	long(t)
 	Run(t, withLearners, func(c *Cluster) {
 		n := c.addLearner()
 		c.Pool(driver.Config{Spread: true}, 2, 200*time.Millisecond, 1) // meets each fault at a random time

@@ -33,6 +33,7 @@ func (c *Cluster) hasEqualHashes(admin *Client) bool {
 
 // A node gets all databases back after a crash, as a new learner, and after the file of one was lost or changed.
 func TestNamedDatabasesAreRepaired(t *testing.T) {
+	long(t)
 	t.Parallel()
 	configure := func(node int, config *db.Config) {
 		config.LogSegmentBytes, config.LogKeepBytes, config.LogMaxBytes = 16<<10, 16<<10, db.MinLogMaxBytes

@@ -121,12 +121,9 @@ func (o *outage) apply(t *testing.T, l *log, e *Engine, batch int, cachePages in
 // permanently, nothing is stored of the failed entries. When the disk works again, the same entries produce the
 // results, the chain, the rows and the recorded changes of a replica without faults.
 func TestOutageAtEveryOperation(t *testing.T) {
+	long(t)
 	t.Parallel()
-	entries := 100
-	if testing.Short() {
-		entries = 40
-	}
-	l := hostileLog(t, entries, map[string]string{model.SettingKeepChanges: "1h"})
+	l := hostileLog(t, 100, map[string]string{model.SettingKeepChanges: "1h"})
 	want := replicas[0].run(t, l)
 	if want.err != nil {
 		t.Fatal(want.err)
@@ -176,6 +173,7 @@ func churn(l *log, e *Engine, megabytes int) error {
 // TestCheckpointOutage: if checkpoints of the write-ahead log fail, entries are still applied and none is lost. The log
 // grows and is copied into the database when the disk works again. The rows are then those of a replica without faults.
 func TestCheckpointOutage(t *testing.T) {
+	long(t)
 	t.Parallel()
 	const database = ".sqlite"
 	for name, o := range map[string]*outage{

@@ -261,3 +261,11 @@ func abandon(e *Engine) {
 	defer h.Unlock()
 	h.Abandon()
 }
+
+// long leaves a test to make long.
+func long(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("too long for -short")
+	}
+}

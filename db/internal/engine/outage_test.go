@@ -170,6 +170,7 @@ func TestOutage(t *testing.T) {
 
 // The file of a database that rests is checked again by its next read or entry.
 func TestDamageDuringRest(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for name, damage := range damages {
 		for _, writes := range []bool{false, true} {

@@ -88,6 +88,7 @@ func TestMemoryOfTransactions(t *testing.T) {
 
 // The temporary files of reads have a limit, which the error names, and leave room on the disk. Entries have neither.
 func TestTemporaryFilesOfReads(t *testing.T) {
+	long(t)
 	t.Parallel()
 	e, l := withTable(t, Config{Memory: memory.New(memory.Least), MaxTempBytes: 10 << 20})
 	query := func() error {
