@@ -5,9 +5,6 @@ import (
 	"strings"
 )
 
-// Audited reports whether the audit log contains the verb.
-func (v verb) Audited() bool { return v.audited }
-
 // onlyLists reports whether the action of an audited verb changes nothing.
 func onlyLists(verb string, args []string) bool {
 	return (verb == "user" || verb == "token") && len(args) > 0 && (args[0] == "list" || args[0] == "tokens")

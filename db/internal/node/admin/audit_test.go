@@ -42,7 +42,7 @@ func TestAuditedVerbs(t *testing.T) {
 		"status":                               none,
 	} {
 		words, got := strings.Fields(line), none
-		if Verbs[words[0]].Audited() && !onlyLists(words[0], words[1:]) {
+		if Verbs[words[0]].audited && !onlyLists(words[0], words[1:]) {
 			got = subjectOf(words[0], words[1:])
 		}
 		if got != want {
