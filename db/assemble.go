@@ -192,7 +192,7 @@ func (n *Node) assembleService() {
 		Progress: n.progress, Replica: n.replica, Self: n.self, Stores: n.stores, Tracer: n.tracer, Version: Version,
 		MaxStatements: n.config.MaxStatements, SlowStatement: n.config.SlowStatement,
 	})
-	n.courier, n.witness = n.newCourier(), newArchiveWitness(n)
+	n.incidentSender, n.witness = n.newIncidentSender(), newArchiveWitness(n)
 	n.report = report.New(report.Config{
 		Address: n.address, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Databases: n.databases,
 		Disk: n.disk, Endpoint: n.endpoint, Journal: n.journal, Keyring: n.keyring, Life: n.life, Measured: n.measured,
@@ -208,7 +208,7 @@ func (n *Node) assembleService() {
 		Report: n.report, Self: n.self, Sessions: n.sessions, Stores: n.stores, Trust: n.trust, Upgrader: n.upgrader,
 		Verifier: n.verifier, Version: Version, ChangesClients: n.config.ChangesClients,
 		MaxClockAhead: n.config.MaxClockAhead, Uploader: n.archive.Load, LongWrites: n.longWrites,
-		Incidents: n.courier, ArchiveKeep: n.archiveKeep(),
+		Incidents: n.incidentSender, ArchiveKeep: n.archiveKeep(),
 	})
 }
 
@@ -221,7 +221,7 @@ func (n *Node) start() {
 		n.followMembers, n.members.Run, n.peers.Seek, n.followLeader, n.clock.Monitor,
 		n.progress.CatchUp, n.progress.Monitor, n.stores.MaintainSpace, n.trust.Run, n.sessions.MonitorUsers,
 		n.healer.Run, n.repairer.Run, n.stores.RemoveAbandoned, n.healer.MonitorChains, n.upgrader.Run, n.verifier.Monitor,
-		n.sizeLog, n.courier.Run,
+		n.sizeLog, n.incidentSender.Run,
 	} {
 		n.life.Go(func() { loop(n.life.Context()) })
 	}

@@ -8,9 +8,9 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// newCourier connects the list of incidents with those of the other members.
-func (n *Node) newCourier() *incident.Courier {
-	return &incident.Courier{
+// newIncidentSender connects the list of incidents with those of the other members.
+func (n *Node) newIncidentSender() *incident.Sender {
+	return &incident.Sender{
 		List: n.incidents,
 		Contacts: func() (contacts []incident.Contact) {
 			status := n.replica.Status()

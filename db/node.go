@@ -72,26 +72,26 @@ type Node struct {
 	tracer     *watch.Tracer
 
 	// These are created by assemble, in this order. They may be used after opened is closed.
-	disk       *disk.Monitor
-	cluster    *cluster.Cluster
-	peers      *cluster.Peers
-	clock      *cluster.Clock
-	progress   *cluster.Progress
-	healer     *heal.Healer
-	judge      *heal.Judge
-	repairer   *heal.Repairer
-	stores     *store.Stores
-	longWrites *longwrite.Coordinator
-	upgrader   *store.Upgrader
-	trust      *trust.Keeper
-	access     *access.Checker
-	members    *member.Manager
-	verifier   *verify.Verifier
-	sessions   *session.Server
-	courier    *incident.Courier
-	witness    *archiveWitness
-	report     *report.Reporter
-	admin      *admin.Admin
+	disk           *disk.Monitor
+	cluster        *cluster.Cluster
+	peers          *cluster.Peers
+	clock          *cluster.Clock
+	progress       *cluster.Progress
+	healer         *heal.Healer
+	judge          *heal.Judge
+	repairer       *heal.Repairer
+	stores         *store.Stores
+	longWrites     *longwrite.Coordinator
+	upgrader       *store.Upgrader
+	trust          *trust.Keeper
+	access         *access.Checker
+	members        *member.Manager
+	verifier       *verify.Verifier
+	sessions       *session.Server
+	incidentSender *incident.Sender
+	witness        *archiveWitness
+	report         *report.Reporter
+	admin          *admin.Admin
 
 	// retention contains the present sizes of the log. It is nil until all parts are ready.
 	retention atomic.Pointer[disk.LogSizes]

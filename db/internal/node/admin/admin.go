@@ -42,7 +42,7 @@ type Config struct {
 	Endpoint   *transport.Endpoint
 	Databases  *engine.Set
 	Healer     *heal.Healer
-	Incidents  *incident.Courier
+	Incidents  *incident.Sender
 	Judge      *heal.Judge
 	Keyring    *trust.Keyring
 	Log        *slog.Logger
@@ -80,7 +80,7 @@ type Admin struct {
 	databases  *engine.Set
 	engine     *engine.Engine // of the database default
 	healer     *heal.Healer
-	incidents  *incident.Courier
+	incidents  *incident.Sender
 	judge      *heal.Judge
 	keyring    *trust.Keyring
 	log        *slog.Logger

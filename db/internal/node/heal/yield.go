@@ -39,7 +39,7 @@ func (k *Keeper) Yield(bytes int64) (hasFreed bool) {
 }
 
 // needs reports whether a kept file may contain rows that exist nowhere else. That is so until a check has confirmed
-// its replacement, and for ever if clients have received its results or no majority has refuted it.
+// its replacement, and forever if clients have received its results or no majority has refuted it.
 func (r *records) needs(kept string) bool {
 	return slices.ContainsFunc(r.Incidents, func(in Incident) bool {
 		o := r.Origins[in.Database]

@@ -43,7 +43,7 @@ type List struct {
 	dir *datadir.Dir
 	log *slog.Logger
 	now func() time.Time
-	// changed holds a signal for the Courier, and sharing a token while that sends.
+	// changed holds a signal for the Sender, and sharing a token while that sends.
 	changed, sharing chan struct{}
 
 	mu sync.Mutex // guards the fields below
@@ -168,7 +168,7 @@ func (l *List) merge(other []control.Incident) bool {
 	return true
 }
 
-// save stores the list. A full disk is a likely time for incidents, so a failure is only logged, and the Courier tries
+// save stores the list. A full disk is a likely time for incidents, so a failure is only logged, and the Sender tries
 // again.
 func (l *List) save() {
 	text, err := json.MarshalIndent(l.all, "", "  ")

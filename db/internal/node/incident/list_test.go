@@ -106,7 +106,7 @@ func TestFailedSaveIsRepeated(t *testing.T) {
 	if err := os.Mkdir(m.dir.Path, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	(&Courier{List: m.List, Contacts: func() []Contact { return nil }}).Share(t.Context())
+	(&Sender{List: m.List, Contacts: func() []Contact { return nil }}).Share(t.Context())
 	m.want(t, "after the disk has returned", 1, 1)
 }
 
@@ -117,9 +117,9 @@ func TestMembersAgree(t *testing.T) {
 		members := []*member{newMember(t), newMember(t), newMember(t)}
 		var isCut [3]bool
 		messages := make(chan struct{}, 1000)
-		var couriers []*Courier
+		var senders []*Sender
 		for i, m := range members {
-			couriers = append(couriers, &Courier{
+			senders = append(senders, &Sender{
 				List:     m.List,
 				Contacts: func() []Contact { return []Contact{{Node: raft.ID(i+1) % 3}, {Node: raft.ID(i+2) % 3}} },
 				Send: func(_ context.Context, to raft.ID, text string) bool {
@@ -155,14 +155,14 @@ func TestMembersAgree(t *testing.T) {
 			case 2:
 				isCut[i] = !isCut[i]
 			default:
-				couriers[i].Share(t.Context())
+				senders[i].Share(t.Context())
 			}
 		}
 		isCut = [3]bool{}
 		before := 0
 		for range 4 {
 			before = len(messages)
-			for _, c := range couriers {
+			for _, c := range senders {
 				c.Share(t.Context())
 			}
 		}

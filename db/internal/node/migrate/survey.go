@@ -53,7 +53,7 @@ type Node struct {
 }
 
 // Survey reads a directory that the caller has locked. It completes a migration that was interrupted after its marker, and
-// changes nothing else. The error is ErrCurrent if there is nothing to convert, and an *system.FormatError if the
+// changes nothing else. The error is ErrCurrent if there is nothing to convert, and a *system.FormatError if the
 // database has an unknown format.
 func Survey(d *datadir.Dir) (*Node, error) {
 	if err := resume(d); err != nil {

@@ -26,8 +26,8 @@ type Contact struct {
 	Configuration raft.Index
 }
 
-// Courier sends a List to the members that may lack a part of it.
-type Courier struct {
+// Sender sends a List to the members that may lack a part of it.
+type Sender struct {
 	List *List
 	// Contacts returns the other members that are connected.
 	Contacts func() []Contact
@@ -39,11 +39,11 @@ type Courier struct {
 }
 
 // Run shares the list until ctx ends.
-func (c *Courier) Run(ctx context.Context) {
+func (s *Sender) Run(ctx context.Context) {
 	for ctx.Err() == nil {
-		c.Share(ctx)
+		s.Share(ctx)
 		select {
-		case <-c.List.changed:
+		case <-s.List.changed:
 		case <-time.After(transport.UntilNext(shareInterval)):
 		case <-ctx.Done():
 		}
@@ -51,37 +51,37 @@ func (c *Courier) Run(ctx context.Context) {
 }
 
 // Share makes one attempt for each contact that lacks the present list.
-func (c *Courier) Share(ctx context.Context) {
+func (s *Sender) Share(ctx context.Context) {
 	select {
-	case c.List.sharing <- struct{}{}:
-		defer func() { <-c.List.sharing }()
+	case s.List.sharing <- struct{}{}:
+		defer func() { <-s.List.sharing }()
 	case <-ctx.Done():
 		return
 	}
-	list, version := c.List.current()
+	list, version := s.List.current()
 	if len(list) == 0 {
 		return
 	}
 	var due []Contact
 	sent := make(map[Contact]uint64)
-	for _, contact := range c.Contacts() {
-		if has, isKnown := c.sent[contact]; isKnown && has == version {
+	for _, contact := range s.Contacts() {
+		if has, isKnown := s.sent[contact]; isKnown && has == version {
 			sent[contact] = version
 		} else {
 			due = append(due, contact)
 		}
 	}
-	if c.sent = sent; due == nil {
+	if s.sent = sent; due == nil {
 		return
 	}
 	text, err := json.Marshal(list)
 	if err != nil {
-		c.List.log.Error("cannot send the list of incidents", "err", err)
+		s.List.log.Error("cannot send the list of incidents", "err", err)
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, shareTimeout)
 	defer cancel()
-	for i, isDone := range task.InParallel(due, func(to Contact) bool { return c.Send(ctx, to.Node, string(text)) }) {
+	for i, isDone := range task.InParallel(due, func(to Contact) bool { return s.Send(ctx, to.Node, string(text)) }) {
 		if isDone {
 			sent[due[i]] = version
 		}
