@@ -438,11 +438,11 @@ package-files:
 	@$(GO) build -C $(PROGRAM) -ldflags '-s -w' -o "$(CURDIR)/$(PACKAGE)/files/rsqld$(shell $(GO) env GOEXE)" .
 	@tar -cf $(PACKAGE)/files/manual.tar $(MANUAL) && cd $(PACKAGE)/files && tar -xf manual.tar && rm manual.tar
 
-# TestDebian upgrades from the package of release 0.4.0, as its own Makefile builds it.
-RELEASED_PACKAGE := bin/rsqld_0.4.0.deb
+# TestDebian upgrades from the package of release 0.5.0, as its own Makefile builds it.
+RELEASED_PACKAGE := bin/rsqld_0.5.0.deb
 $(RELEASED_PACKAGE):
 	@rm -rf $@.source && mkdir -p $@.source
-	@git archive -o $@.source/tar e8b2c897ed619ff8df95ab39688aac941b53b5d9 && tar -xf $@.source/tar -C $@.source
+	@git archive -o $@.source/tar 3faeaf53e72113fb65869c4b97a0243015996ed1 && tar -xf $@.source/tar -C $@.source
 	@$(MAKE) -C $@.source package
 	@mv $@.source/bin/package/*.deb $@ && rm -r $@.source
 

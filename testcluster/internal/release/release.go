@@ -48,6 +48,10 @@ var All = []Release{
 		Commit: "e8b2c897ed619ff8df95ab39688aac941b53b5d9", Version: "0.4.0", Execution: 5,
 		Databases: true, ArchiveKey: true, Outages: true, BackupAll: true, Logins: true, Journals: true,
 	},
+	{
+		Commit: "3faeaf53e72113fb65869c4b97a0243015996ed1", Version: "0.5.0", Execution: 6,
+		Databases: true, ArchiveKey: true, Outages: true, BackupAll: true, Logins: true, Journals: true,
+	},
 }
 
 // Newest returns the last release.

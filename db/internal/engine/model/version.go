@@ -30,7 +30,7 @@ import (
 
 const (
 	// NewestVersion is the newest execution version.
-	NewestVersion = 6
+	NewestVersion = 7
 	// BuiltinVersion is the first version that uses sqlite.Newest.
 	BuiltinVersion = 2
 )
