@@ -38,9 +38,9 @@ func (n *Node) JoinToken() string {
 	return ""
 }
 
-// KeyHolder returns a credential with the role admin that is valid for ten minutes, and the address of the node with
-// the data directory data. The node may be running. Anyone who can read the files of a voter, which include the
-// authority's key, can use it to regain access after all credentials are lost.
+// KeyHolder returns a credential with the role admin, and the address of the node with the data directory data. The
+// node may be running. Anyone who can read the files of a voter, which include the authority's key, can use it to
+// regain access after all credentials are lost. Each connection gets a new certificate that is valid for ten minutes.
 func KeyHolder(data string) (credential *identity.Credential, address string, err error) {
 	fail := func(err error) (*identity.Credential, string, error) {
 		return nil, "", fmt.Errorf("creating a credential from the keys in %s: %w", data, err)
@@ -60,7 +60,7 @@ func KeyHolder(data string) (credential *identity.Credential, address string, er
 	if authority == nil {
 		return fail(errors.New("the directory does not contain the authority's key: use the data directory of a voter"))
 	}
-	if credential, err = authority.NewCredential("key-holder", identity.RoleAdmin); err != nil {
+	if credential, err = authority.NewRenewingCredential("key-holder", identity.RoleAdmin); err != nil {
 		return fail(err)
 	}
 	return credential, self.Address, nil

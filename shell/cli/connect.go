@@ -26,7 +26,7 @@ type driverCluster struct {
 	connectors map[string]*driver.Connector // by the name of the database
 	last       *driver.Connector            // opened the last session; nil before the first one
 
-	keys   string // the data directory that issues the credential, which soon expires; may be empty
+	keys   string // the data directory that issues the credential, also after a rotation of the CA; may be empty
 	pinned string // the address at which sessions stay; may be empty
 	// former are the connectors before the last move, and seen is the newest log entry of all earlier ones.
 	former map[string]*driver.Connector

@@ -26,7 +26,7 @@
 // RSQLD_ADDR.
 //
 // --data DIR uses the admin.pem of a voter, also of an embedded one. Without that file, the voter's keys issue a
-// credential that opens connections for ten minutes.
+// certificate for each connection.
 //
 // If the command line has only an address, the user and the database of a DSN in RSQLD_ADDR still apply, unless another
 // variable contradicts them. A restore refuses a database that it has inherited in this way, because the script may

@@ -55,8 +55,7 @@ func addressesOfDefaultNode() string {
 	return defaultAddress + "," + self.Address
 }
 
-// withDirectory completes a target by the node of --data. Its admin.pem is preferred, because a credential from its
-// keys soon expires.
+// withDirectory completes a target by the node of --data. Its admin.pem is preferred to a credential from its keys.
 func (t target) withDirectory() (target, error) {
 	if _, err := os.Stat(filepath.Join(t.data, "node.json")); err != nil {
 		return t, usageError("--data needs the data directory of a node: %w", err)

@@ -161,6 +161,16 @@ func (a *Authority) NewCredential(name string, role Role) (*Credential, error) {
 	return a.newCredential(name, "role="+role.String(), KeyHolderValidity)
 }
 
+// NewRenewingCredential creates a credential with a role that keeps the authority's key in memory, and signs a new
+// certificate for each connection. A copy in a file expires after [KeyHolderValidity].
+func (a *Authority) NewRenewingCredential(name string, role Role) (*Credential, error) {
+	credential, err := a.NewCredential(name, role)
+	if err == nil {
+		credential.issuer = a
+	}
+	return credential, err
+}
+
 // NewUserCredential creates the credential of a user. The cluster determines the permissions of the user, and refuses
 // credentials that were issued before it revoked them. issued is the index of the log entry that issues the credential.
 func (a *Authority) NewUserCredential(name string, issued raft.Index) (*Credential, error) {

@@ -27,7 +27,8 @@ type Credential struct {
 	Certificate tls.Certificate
 	CA          *x509.Certificate
 
-	token *UserToken // may be nil
+	token  *UserToken // may be nil
+	issuer *Authority // signs a certificate for each connection; may be nil
 }
 
 // Secret returns the secret of the client's token, or nil if it uses a certificate.

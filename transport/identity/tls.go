@@ -115,7 +115,17 @@ func (c *Credential) ClientTLS() *tls.Config {
 	if c.token != nil {
 		return c.token.tls(ProtocolSQL)
 	}
-	return clientTLS(ProtocolSQL, trust{authorities: []*x509.Certificate{c.CA}}, c.Certificate)
+	config := clientTLS(ProtocolSQL, trust{authorities: []*x509.Certificate{c.CA}}, c.Certificate)
+	if c.issuer != nil {
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			renewed, err := c.issuer.NewCredential(c.Name, c.Role)
+			if err != nil {
+				return nil, fmt.Errorf("renewing the certificate of %s: %w", c.Name, err)
+			}
+			return &renewed.Certificate, nil
+		}
+	}
+	return config
 }
 
 // clientTLS returns the configuration for connecting to a trusted node with a certificate.
