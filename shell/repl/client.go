@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/rsqld/rsqld/db/driver"
 )
@@ -96,9 +97,12 @@ var Levels = []string{
 }
 
 // nodeOf returns the name of the session's node and its role: "n3 (follower)".
-func nodeOf(c Client) string {
+func (s *Shell) nodeOf(c Client) string {
 	if c.Leads() {
 		return nodeName(c) + " (leader)"
+	}
+	if slices.ContainsFunc(s.members(), func(m driver.Member) bool { return m.ID == c.Node() && m.Learner }) {
+		return nodeName(c) + " (learner)"
 	}
 	return nodeName(c) + " (follower)"
 }

@@ -78,3 +78,17 @@ func TestConflictOnNode(t *testing.T) {
 		t.Errorf("%v, rows %q, says %q", err, out.String(), says.String())
 	}
 }
+
+func TestRoleOfNode(t *testing.T) {
+	client := newFake()
+	shell := newShell(t, Options{Client: client})
+	shell.Members = func() []driver.Member { return []driver.Member{{ID: 1}, {ID: 2}, {ID: 3, Learner: true}} }
+	for want, at := range map[string]place{
+		"node 1 (leader)": {id: 1, leads: true}, "node 2 (follower)": {id: 2}, "node 3 (learner)": {id: 3},
+	} {
+		client.place = at
+		if got := shell.nodeOf(client); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -302,7 +302,7 @@ func dotShow(_ context.Context, s *Shell, _ []string) error {
 	for _, setting := range [][2]string{
 		{"bail", switchName(!s.KeepGoing)}, {"changes", s.changes}, {"database", s.database()}, {"echo", switchName(s.echo)}, {"eqp", switchName(s.plans)},
 		{"headers", s.headers}, {"level", s.level}, {"maxbytes", limitName(s.maxBytes)}, {"mode", s.mode},
-		{"node", nodeOf(s.Client)}, {"nullvalue", null}, {"output", s.sink().name}, {"pager", cmp.Or(s.pager, "off")},
+		{"node", s.nodeOf(s.Client)}, {"nullvalue", null}, {"output", s.sink().name}, {"pager", cmp.Or(s.pager, "off")},
 		{"records", s.records}, {"separator", strconv.Quote(s.separator)}, {"timer", switchName(s.timer)},
 	} {
 		fmt.Fprintf(s.Out(), "%9s: %s\n", setting[0], setting[1])

@@ -23,7 +23,7 @@ func connectCommands() []Command {
 func dotConnect(ctx context.Context, s *Shell, args []string) error {
 	switch {
 	case len(args) == 0:
-		fmt.Fprintf(s.Out(), "%s at %s\n", nodeOf(s.Client), s.Client.Address())
+		fmt.Fprintf(s.Out(), "%s at %s\n", s.nodeOf(s.Client), s.Client.Address())
 		return nil
 	case s.Connect == nil:
 		return errors.New("this shell cannot open another session")
@@ -41,9 +41,9 @@ func dotConnect(ctx context.Context, s *Shell, args []string) error {
 	s.node, s.nodeName, s.isPinned = client.Node(), nodeName(client), address != ""
 	switch {
 	case s.typed && s.isPinned:
-		fmt.Fprintf(s.Stderr, "-- the shell stays at %s until .connect any\n", nodeOf(client))
+		fmt.Fprintf(s.Stderr, "-- the shell stays at %s until .connect any\n", s.nodeOf(client))
 	case s.typed:
-		fmt.Fprintf(s.Stderr, "-- the shell is at %s, and moves if that node fails\n", nodeOf(client))
+		fmt.Fprintf(s.Stderr, "-- the shell is at %s, and moves if that node fails\n", s.nodeOf(client))
 	}
 	if err := s.replaceClient(client); err != nil {
 		return err

@@ -99,7 +99,7 @@ func (s *Shell) sayMoved() {
 		return
 	}
 	if node != s.node {
-		fmt.Fprintf(s.Stderr, "-- moved from %s to %s\n", s.nodeName, nodeOf(s.Client))
+		fmt.Fprintf(s.Stderr, "-- moved from %s to %s\n", s.nodeName, s.nodeOf(s.Client))
 	}
 	s.node, s.nodeName = node, nodeName(s.Client)
 }

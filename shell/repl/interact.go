@@ -115,7 +115,7 @@ func Agrees(answer string) bool {
 
 func (s *Shell) greet() {
 	fmt.Fprintf(s.Stdout, "%s, connected to %s at %s\nType .help for the commands; a statement ends with a semicolon.\n",
-		cmp.Or(s.Client.Product(), "rsqld"), nodeOf(s.Client), s.Client.Address())
+		cmp.Or(s.Client.Product(), "rsqld"), s.nodeOf(s.Client), s.Client.Address())
 }
 
 // forgetInterrupts drops interrupts that arrived while no statement was running.

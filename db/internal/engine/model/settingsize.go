@@ -37,3 +37,14 @@ func SettingsInBytes(values map[string]string) (map[string]string, error) {
 	}
 	return plain, nil
 }
+
+// MarkUnsetLimits replaces the values of the optional limits that are not set by "off", as users write it.
+func MarkUnsetLimits(values map[string]string, s Settings) {
+	for name, isSet := range map[string]bool{
+		SettingMaxRows: s.MaxRowsSet, SettingMaxSteps: s.MaxStepsSet, SettingMaxBytes: s.MaxBytesSet,
+	} {
+		if !isSet {
+			values[name] = "off"
+		}
+	}
+}

@@ -41,6 +41,7 @@ func (c *caller) set(ctx context.Context, term raft.Term, args []string) (*sessi
 	}
 	var list []control.Setting
 	now := c.admin.engine.Settings()
+	model.MarkUnsetLimits(now, c.admin.engine.State().Limits)
 	maps.Copy(now, c.admin.engine.DatabaseSettings())
 	for _, arg := range args {
 		name, _, _ := strings.Cut(arg, "=")

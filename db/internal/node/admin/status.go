@@ -70,6 +70,7 @@ func (c *caller) status(context.Context, raft.Term, []string) (*session.Table, *
 	for i, w := range ad.localWarnings() {
 		addUnbound(fmt.Sprint("warning.", i+1), w.Text)
 	}
+	model.MarkUnsetLimits(status.Settings, ad.engine.State().Limits)
 	for name, value := range ad.engine.DatabaseSettings() {
 		if !c.bound || slices.Contains(model.SettingsOf(c.session.Database().Name), name) {
 			status.Settings[name] = value
