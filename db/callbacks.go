@@ -64,9 +64,11 @@ func (n *Node) onDoubt(doubt *engine.DoubtError) error {
 	return n.judge.Resolve(n.life.Context(), doubt)
 }
 
+// onAge is called when a peer connects, and then regularly.
 func (n *Node) onAge(peer raft.ID, age int64) {
 	if task.IsClosed(n.opened) {
 		n.clock.UpdateAge(peer, age)
+		n.members.TellIfRemoved(peer)
 	}
 }
 

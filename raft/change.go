@@ -181,10 +181,10 @@ func (n *Node) sendRemoved(id ID) {
 }
 
 // onRemoved handles the notice that this node was removed. Only a newer committed configuration overrides it: an
-// uncommitted one may come from a leader that failed.
+// uncommitted one may come from a leader that failed, and a new node may not have received any.
 func (n *Node) onRemoved(m Removed) error {
 	committed := n.configurations.activeAt(n.log.commit).Index
-	if m.Index <= max(committed, n.removedAt) || !n.configuration().Member(n.config.ID) {
+	if m.Index <= max(committed, n.removedAt) {
 		return fmt.Errorf("%w: removed by the configuration of %d, committed is that of %d", ErrStale, m.Index, committed)
 	}
 	n.removedAt = m.Index

@@ -126,6 +126,6 @@ type ReadIndexAck struct {
 // answer to later messages of the node. In §4.2.3 a removed node receives no notice.
 type Removed struct {
 	Envelope
-	// Index is that of the configuration entry.
+	// Index is that of the configuration entry, or of a later committed entry.
 	Index Index
 }

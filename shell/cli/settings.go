@@ -65,6 +65,8 @@ var clusterSettings = withOverrides([]clusterSetting{
 		"the time after which a learner replaces an unavailable voter, if cluster.target_voters is set"},
 	{engine.SettingLearnerRole, "write", "read, write, admin",
 		"the highest role of clients that are connected to a learner; the default limits only what the learner relays"},
+	{"cluster.remove_learners_after", "off", "off, 1s or more",
+		"the time after which an absent learner is removed permanently; until then it causes no warning"},
 	{engine.SettingLeaders, "", "names or ids", "the preferred leaders, the best one first, separated by commas"},
 	{engine.SettingUpgrade, "auto", "auto, manual",
 		"whether the leader changes to the next execution version when all nodes contain it"},

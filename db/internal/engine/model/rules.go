@@ -138,6 +138,9 @@ const (
 	adaptedTransactions Rule = 6
 	// ChangingNames: an admission marks the members at its address whatever their names, and SetMember can rename.
 	ChangingNames Rule = 6
+
+	// expiringLearners: the time after which an absent learner is removed is a setting.
+	expiringLearners Rule = 7
 )
 
 // SettingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database
@@ -155,6 +158,8 @@ var SettingRules = map[string]Rule{
 	SettingLongJobs:        SessionDefaults,
 	SettingLikeBlobs:       SessionDefaults,
 	SettingQuotedStrings:   SessionDefaults,
+
+	SettingRemoveLearnersAfter: expiringLearners,
 }
 
 // RuleOfSetting returns the rule that introduces a setting with a value, or 0 if all execution versions have it. what

@@ -74,6 +74,8 @@ const (
 	// SettingReplaceAfter is the time after which an unreachable voter is replaced. It has no effect without a target.
 	// The default is 10m.
 	SettingReplaceAfter = "cluster.replace_after"
+	// SettingRemoveLearnersAfter is the time after which the leader removes an absent learner, or off (default).
+	SettingRemoveLearnersAfter = "cluster.remove_learners_after"
 	// SettingLeaders contains the names or IDs of the preferred leaders, the best one first, separated by commas. The
 	// default is empty: every voter is as good as another.
 	SettingLeaders = "cluster.leaders"
@@ -128,8 +130,8 @@ type Settings struct {
 	LearnerRoleSet    bool
 	ManualUpgrade     bool
 	RestoreKey        bool
-	// VerifyInterval is 0 if it is off.
-	VerifyInterval time.Duration
+	// VerifyInterval and RemoveLearnersAfter are 0 if they are off.
+	VerifyInterval, RemoveLearnersAfter time.Duration
 	// Leaders has no spaces around its commas. It is not a slice, so that settings are comparable.
 	Leaders string
 	// KeepChanges is 0 if no changes are recorded.
@@ -149,34 +151,35 @@ type Settings struct {
 
 // SettingDefaults contains all settings and their defaults.
 var SettingDefaults = map[string]string{
-	SettingForeignKeys:       "on",
-	SettingRecursiveTriggers: "off",
-	SettingLikeBlobs:         "off",
-	SettingQuotedStrings:     "on",
-	SettingLongJobs:          "on",
-	SettingMaxRows:           "10000000",
-	SettingMaxSteps:          "150000000",
-	SettingMaxBytes:          "4294967296",
-	SettingLightSteps:        "2000000",
-	SettingLightRows:         "20000",
-	SettingLightBytes:        "33554432",
-	SettingMaxValue:          "30000000",
-	SettingMaxResult:         "33554432",
-	SettingMaxStatement:      "33554432",
-	SettingMaxParameters:     "32766",
-	SettingTransactions:      transactionsExclusive,
-	SettingTransactionTime:   LimitOfNode,
-	SettingReaderTimeout:     LimitOfNode,
-	SettingTargetVoters:      "0",
-	SettingReplaceAfter:      "10m",
-	SettingLearnerRole:       "write",
-	SettingLeaders:           "",
-	SettingUpgrade:           upgradeAuto,
-	SettingVerifyInterval:    "24h",
-	SettingRestoreKey:        "on",
-	SettingKeepChanges:       "off",
-	SettingMaxDatabases:      "1000",
-	SettingDatabaseBytes:     "off",
+	SettingForeignKeys:         "on",
+	SettingRecursiveTriggers:   "off",
+	SettingLikeBlobs:           "off",
+	SettingQuotedStrings:       "on",
+	SettingLongJobs:            "on",
+	SettingMaxRows:             "10000000",
+	SettingMaxSteps:            "150000000",
+	SettingMaxBytes:            "4294967296",
+	SettingLightSteps:          "2000000",
+	SettingLightRows:           "20000",
+	SettingLightBytes:          "33554432",
+	SettingMaxValue:            "30000000",
+	SettingMaxResult:           "33554432",
+	SettingMaxStatement:        "33554432",
+	SettingMaxParameters:       "32766",
+	SettingTransactions:        transactionsExclusive,
+	SettingTransactionTime:     LimitOfNode,
+	SettingReaderTimeout:       LimitOfNode,
+	SettingTargetVoters:        "0",
+	SettingReplaceAfter:        "10m",
+	SettingLearnerRole:         "write",
+	SettingRemoveLearnersAfter: "off",
+	SettingLeaders:             "",
+	SettingUpgrade:             upgradeAuto,
+	SettingVerifyInterval:      "24h",
+	SettingRestoreKey:          "on",
+	SettingKeepChanges:         "off",
+	SettingMaxDatabases:        "1000",
+	SettingDatabaseBytes:       "off",
 }
 
 // Minimum and maximum values of the limits. The minimums leave room for the engine's own rows and statements. The
@@ -189,6 +192,7 @@ const (
 	LargestLight                       = 1 << 40 // so that multiples do not overflow
 	LargestTarget                      = raft.MaxMembers
 	leastReplaceAfter                  = time.Second
+	leastAbsence                       = time.Second
 	leastVerifyInterval                = time.Second
 	leastTimeLimit                     = 100 * time.Millisecond
 	leastKeepChanges                   = time.Minute
@@ -280,6 +284,8 @@ func (s *Settings) parse(name, value string) (err error) {
 		s.ReplaceAfter, err = parseDuration(value, leastReplaceAfter)
 	case SettingLearnerRole:
 		s.LearnerRole, err = parseRole(value)
+	case SettingRemoveLearnersAfter:
+		s.RemoveLearnersAfter, err = parseDurationOr("off", value, leastAbsence)
 	case SettingLeaders:
 		s.Leaders, err = parseNames(value)
 	case SettingUpgrade:

@@ -21,6 +21,7 @@ type rights struct {
 	node           raft.ID // to which the client is connected
 	relayed        bool    // the session comes from a member
 	own            bool    // and is that of the member itself
+	atLearner      bool    // this node has no vote
 }
 
 func (c *caller) rights() rights {
@@ -29,12 +30,14 @@ func (c *caller) rights() rights {
 	return rights{
 		user: s.Account.Name, role: s.Role(), userRole: userRole, database: access.Bound(&s.Account),
 		node: cmp.Or(s.Account.Member, c.admin.self.Node), relayed: s.Relayed, own: s.Account.Own,
+		atLearner: !c.admin.replica.Status().Configuration.Voter(c.admin.self.Node),
 	}
 }
 
 // permit returns the verb with a name, or why the session may not use it with these arguments.
 func (r rights) permit(name string, args []string) (verb, *fault.Error) {
 	v, known := Verbs[name]
+	v.leader = v.leader || v.voter && r.atLearner
 	switch {
 	case !known || v.peers && !r.relayed:
 		return v, fault.Protocol("%.64q is not a command of this node", name)

@@ -69,6 +69,9 @@ func (ad *Admin) view(ctx context.Context) *survey.View {
 		if m.Learner {
 			v.Permanent = append(v.Permanent, m.ID)
 		}
+		if ad.cluster.IsLeaving(m.ID) {
+			v.Leaving = append(v.Leaving, m.ID)
+		}
 	}
 	v.Configuration = ad.replica.Status().Configuration // last, so that it contains a change that has ended meanwhile
 	v.Asked = ad.cluster.MemberName(ad.self.Node)

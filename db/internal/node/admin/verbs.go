@@ -20,6 +20,7 @@ type verb struct {
 	Role    identity.Role // minimum role
 	bound   bool          // bound users may use it; it must show and change nothing of other databases
 	leader  bool          // runs on the leader; other nodes relay it
+	voter   bool          // runs on any voter; a learner relays it to the leader
 	peers   bool          // only members may use it
 	Learner bool          // learners may use it for themselves with any role
 	audited bool          // the audit log contains it
@@ -76,7 +77,7 @@ var Verbs = map[string]verb{
 	"compare":        {Role: identity.RoleRead, leader: true, peers: true, Minimum: 1, maximum: 1, run: (*caller).compare},
 	"incidents":      {Role: identity.RoleRead, peers: true, run: (*caller).healings},
 	"incident_list":  {Role: identity.RoleRead, run: (*caller).listIncidents},
-	"acknowledge":    {audited: true, Role: identity.RoleAdmin, Minimum: 1, maximum: incident.Most, run: (*caller).acknowledge},
+	"acknowledge":    {audited: true, Role: identity.RoleAdmin, voter: true, Minimum: 1, maximum: incident.Most, run: (*caller).acknowledge},
 	"incident_merge": {Role: identity.RoleAdmin, peers: true, Learner: true, Minimum: 1, maximum: 1, run: (*caller).mergeIncidents},
 	"retention":      {Role: identity.RoleRead, peers: true, Learner: true, run: (*caller).retention},
 	"doubt":          {Role: identity.RoleRead, peers: true, Minimum: 1, maximum: 1, run: (*caller).doubt},

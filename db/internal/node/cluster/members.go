@@ -119,6 +119,21 @@ func (cl *Cluster) ReachableVoters() (reached, voters int) {
 	return reached, len(configuration.Voters)
 }
 
+// IsAbsentLearner reports whether a member has no vote and no connection with this node.
+func (cl *Cluster) IsAbsentLearner(id raft.ID) bool {
+	if id == cl.self.Node || cl.endpoint.Connected(id) {
+		return false
+	}
+	c := cl.replica.Status().Configuration
+	return c.Member(cl.self.Node) && !c.Voter(id) // a node that has just joined does not know the voters
+}
+
+// IsLeaving reports whether a member is an absent learner that the leader will remove unless it returns. The operator
+// expects such absences, so they are no faults.
+func (cl *Cluster) IsLeaving(id raft.ID) bool {
+	return cl.engine.State().Limits.RemoveLearnersAfter != 0 && cl.IsAbsentLearner(id)
+}
+
 // maxName is the maximum length of a node's name in bytes. It equals that of a host name and of a file name.
 const maxName = 255
 

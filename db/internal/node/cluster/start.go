@@ -37,7 +37,7 @@ func (pr *Progress) AwaitStart(ctx context.Context) error {
 	case task.IsClosed(pr.caughtUp):
 		return nil
 	case ctx.Err() == nil:
-		return errors.New("it has stopped")
+		return fmt.Errorf("it has stopped: %w", pr.replica.Err())
 	case leader == 0:
 		return fmt.Errorf("%s (%w)", pr.cluster.NoQuorum().Message, context.Cause(ctx))
 	}

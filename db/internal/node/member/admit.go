@@ -103,8 +103,22 @@ func (mg *Manager) Admit(ctx context.Context, term raft.Term, request *joinpb.Jo
 		return &joinpb.JoinAnswer{Retry: true, Error: fmt.Sprintf("node %d has the address %s and is still connected: "+
 			"unless this node replaces it, correct --advertise or --listen", id, request.Address)}, nil
 	}
-	name := mg.nameFor(request)
+	select {
+	case mg.admitting <- struct{}{}:
+		defer func() { <-mg.admitting }()
+	case <-ctx.Done():
+		return nil, fault.Ended(ctx)
+	}
+	name, joiner := mg.nameFor(request), mg.cluster.MemberWithKey(key)
 	ctx = store.ForOperator(ctx) // the proof shows that an operator wants this node
+	if joiner == 0 {
+		if failed := mg.freeName(ctx, request); failed != nil {
+			return nil, failed
+		}
+	}
+	if failed := mg.makeRoom(ctx, joiner); failed != nil {
+		return nil, failed
+	}
 	result, failed := mg.stores.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_UseToken{UseToken: &commandpb.UseToken{
 		Id: request.TokenId, DefaultName: request.DefaultName,
 		Member: &commandpb.Member{Name: name, Address: request.Address, Learner: request.Learner, PublicKey: key},

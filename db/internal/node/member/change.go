@@ -1,11 +1,13 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/internal/node/task"
@@ -197,12 +199,28 @@ func (mg *Manager) deleteRemoved(ctx context.Context) *fault.Error {
 	if status.Role != raft.Leader || status.ConfigurationIndex > status.Applied {
 		return nil
 	}
-	for _, id := range status.Configuration.Removed {
-		if failed := mg.deleteMember(ctx, status.Term, id); failed != nil {
+	c := status.Configuration
+	for _, m := range mg.cluster.Members() {
+		isForgotten := len(c.Removed) == raft.MaxRemoved && m.ID < c.Removed[0] && !c.Member(m.ID)
+		if !isForgotten && !slices.Contains(c.Removed, m.ID) {
+			continue
+		}
+		if failed := mg.deleteMember(ctx, status.Term, m.ID); failed != nil {
 			return failed
 		}
 	}
 	return nil
+}
+
+// TellIfRemoved informs a connected node if it is no longer a member. The consensus core only answers messages, which a
+// learner without a leader does not send, and it remembers only raft.MaxRemoved ids. The table of members has them all.
+func (mg *Manager) TellIfRemoved(peer raft.ID) {
+	byID := func(m system.Member, id raft.ID) int { return cmp.Compare(m.ID, id) }
+	if _, removed := slices.BinarySearchFunc(mg.engine.State().Removed, peer, byID); removed {
+		status := mg.replica.Status()
+		envelope := raft.Envelope{From: mg.self.Node, To: peer, Term: status.Term}
+		mg.endpoint.Send(raft.Removed{Envelope: envelope, Index: status.Commit})
+	}
 }
 
 // deleteMember removes a node from the table of members if the table contains it.

@@ -63,6 +63,10 @@ type Manager struct {
 	trust     *trust.Keeper
 	upgrader  *store.Upgrader
 
+	// admitting is full during an admission, so that two nodes do not take the last place. It guards absences.
+	admitting chan struct{}
+	absences  absences
+
 	// Only Run uses these fields. healthChecked is when it last asked the preferred leaders.
 	placement     placement
 	healthChecked time.Time
@@ -79,7 +83,7 @@ func New(c Config) *Manager {
 		address: c.Address, clock: c.Clock, cluster: c.Cluster, clusterID: c.ClusterID, endpoint: c.Endpoint,
 		databases: c.Databases, incidents: c.Incidents, name: cmp.Or(c.Name, c.Self.Name),
 		engine: c.Engine, log: c.Log, replica: c.Replica, secret: c.Secret, self: c.Self, stores: c.Stores,
-		trust: c.Trust, upgrader: c.Upgrader,
+		trust: c.Trust, upgrader: c.Upgrader, admitting: make(chan struct{}, 1),
 	}
 }
 
@@ -106,6 +110,9 @@ func (mg *Manager) Run(ctx context.Context) {
 		var peer raft.ID
 		if failed == nil {
 			peer, failed = mg.adjustVoters(ctx)
+		}
+		if failed == nil {
+			peer, failed = mg.expireLearner(ctx)
 		}
 		if failed != nil && ctx.Err() == nil {
 			if text := fmt.Sprint(peer, failed); text != logged {

@@ -180,6 +180,9 @@ func (sv *Server) OpenLocal(c Local) (driver.Stream, error) {
 		sv.serve(node.Context(), s)
 	})
 	if !started {
+		if why := sv.replica.Err(); errors.Is(why, replica.ErrRemoved) {
+			return nil, why
+		}
 		return nil, errNodeClosed
 	}
 	return client, nil

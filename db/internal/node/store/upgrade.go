@@ -72,10 +72,10 @@ func (ug *Upgrader) Run(ctx context.Context) {
 		if !exists {
 			_ = ug.replica.WaitApplied(ctx, applied+1) // after an error, sleep ends the loop
 		}
-		if !exists || ug.engine.ManualUpgrade() || ug.replica.Status().Role != raft.Leader || len(ug.lackingVersion(next)) > 0 {
+		if !exists || ug.engine.ManualUpgrade() || ug.replica.Status().Role != raft.Leader {
 			continue
 		}
-		if ug.awaitsRepair() {
+		if len(ug.lackingVersion(ug.cluster.Members(), next)) > 0 || ug.awaitsRepair() {
 			continue
 		}
 		_, term, _ := ug.replica.Leader()
@@ -111,14 +111,14 @@ func (ug *Upgrader) ExecutionInUse() *sqlpb.Execution {
 }
 
 // lackingVersion returns the members that are not connected or cannot execute a version as this node does.
-func (ug *Upgrader) lackingVersion(v model.Version) []string {
+func (ug *Upgrader) lackingVersion(members []cluster.Member, v model.Version) []string {
 	want := v.Execution()
-	return ug.membersWithout(func(x *sqlpb.Execution) bool { return proto.Equal(x, want) })
+	return ug.membersWithout(members, func(x *sqlpb.Execution) bool { return proto.Equal(x, want) })
 }
 
 // membersWithout returns the members whose programs contain no execution version for which has returns true.
-func (ug *Upgrader) membersWithout(has func(*sqlpb.Execution) bool) (names []string) {
-	for _, m := range ug.cluster.Members() {
+func (ug *Upgrader) membersWithout(members []cluster.Member, has func(*sqlpb.Execution) bool) (names []string) {
+	for _, m := range members {
 		executions := ug.versions.Executions()
 		if m.ID != ug.self.Node {
 			executions = ug.endpoint.Executions(m.ID)
@@ -134,7 +134,7 @@ func (ug *Upgrader) membersWithout(has func(*sqlpb.Execution) bool) (names []str
 // contain the next version.
 func (ug *Upgrader) Warning() string {
 	next := ug.engine.Execution() + 1
-	without := ug.membersWithout(func(x *sqlpb.Execution) bool { return x.Version == next })
+	without := ug.membersWithout(ug.cluster.Members(), func(x *sqlpb.Execution) bool { return x.Version == next })
 	all := len(ug.cluster.Members())
 	switch {
 	case next == 1 || len(without) == all:
@@ -158,7 +158,8 @@ func (ug *Upgrader) ProgramVersion(id raft.ID, version string) string {
 	return fmt.Sprintf("%v+%d", version, executions[len(executions)-1].Version)
 }
 
-// Change changes to the next execution version, or back to the previous one, and returns it.
+// Change changes to the next execution version, or back to the previous one, and returns it. It does not wait for
+// absent learners: one that returns with the wrong program applies nothing, and says so.
 func (ug *Upgrader) Change(ctx context.Context, term raft.Term, back bool) (model.Version, *fault.Error) {
 	inUse := ug.engine.Execution()
 	target := inUse + 1
@@ -166,17 +167,20 @@ func (ug *Upgrader) Change(ctx context.Context, term raft.Term, back bool) (mode
 		target = inUse - 1
 	}
 	v, exists := ug.variant(target)
+	present := slices.DeleteFunc(ug.cluster.Members(), func(m cluster.Member) bool {
+		return ug.cluster.IsAbsentLearner(m.ID)
+	})
 	var lacking []string
 	if exists {
-		lacking = ug.lackingVersion(v)
+		lacking = ug.lackingVersion(present, v)
 	} else { // the leader may be the last node with the old program
-		lacking = ug.membersWithout(func(x *sqlpb.Execution) bool { return x.Version == target })
+		lacking = ug.membersWithout(present, func(x *sqlpb.Execution) bool { return x.Version == target })
 	}
 	switch {
 	case exists:
 	case back:
 		return v, fault.Protocol("this program does not contain execution version %d: only a released program contains versions with an earlier SQLite", target)
-	case len(lacking) == len(ug.cluster.Members()):
+	case len(lacking) == len(present):
 		return v, fault.Protocol("execution version %d is in use, and this program contains no newer one: install a newer rsqld on all nodes", inUse)
 	}
 	if len(lacking) > 0 && back {

@@ -66,10 +66,13 @@ func (v *View) quorumWarnings() (warnings []control.Warning) {
 
 func (v *View) nodeWarnings() (warnings []control.Warning) {
 	for _, n := range v.Nodes {
-		if n.Role == control.Unreachable {
+		if id := raft.ID(n.ID); n.Role == control.Unreachable && !slices.Contains(v.Leaving, id) {
 			text := fmt.Sprintf("does not answer %s at %s", v.Asked, n.Address)
-			warnings = append(warnings, Unreachable.warnOf(n.Name, text,
-				"start it, or check its UDP port; if it is lost, add another node and use `rsqld remove`")...)
+			remedy := "start it, or check its UDP port; if it is lost, add another node and use `rsqld remove`"
+			if v.Configuration.Learner(id) {
+				remedy += "; if learners come and go, set cluster.remove_learners_after"
+			}
+			warnings = append(warnings, Unreachable.warnOf(n.Name, text, remedy)...)
 		}
 		for _, w := range n.Findings {
 			w.Node, w.Check = n.Name, cmp.Or(w.Check, unnamed)

@@ -20,6 +20,8 @@ type View struct {
 	Configuration raft.Configuration
 	// Permanent contains the learners that the leader does not promote.
 	Permanent []raft.ID
+	// Leaving contains the absent learners that the leader will remove.
+	Leaving []raft.ID
 	// Confirmed is set if a majority has just confirmed that the node has applied all committed entries.
 	Confirmed bool
 	Limited   []Usage

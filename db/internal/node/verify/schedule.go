@@ -114,7 +114,7 @@ func (vf *Verifier) isDropped(name string) bool {
 }
 
 func (vf *Verifier) reachesAll() bool {
-	return !slices.ContainsFunc(vf.cluster.Members(), func(m cluster.Member) bool {
+	return !slices.ContainsFunc(vf.participants(), func(m cluster.Member) bool {
 		return m.ID != vf.self.Node && !vf.endpoint.Connected(m.ID)
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -113,9 +114,14 @@ type memberHash struct {
 	ballot heal.Ballot
 }
 
+// participants returns the members that a complete verification includes.
+func (vf *Verifier) participants() []cluster.Member {
+	return slices.DeleteFunc(vf.cluster.Members(), func(m cluster.Member) bool { return vf.cluster.IsLeaving(m.ID) })
+}
+
 // collect waits for the hashes of all members.
 func (vf *Verifier) collect(ctx context.Context, hexID string, index raft.Index, hashed *atomic.Int64) []memberHash {
-	return task.InParallel(vf.cluster.Members(), func(m cluster.Member) memberHash {
+	return task.InParallel(vf.participants(), func(m cluster.Member) memberHash {
 		var counted int64
 		ballot := heal.Ballot{Node: m.ID}
 		end := awaitHash(ctx, func(ctx context.Context) (Hashing, *fault.Error) {
