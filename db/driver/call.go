@@ -38,6 +38,8 @@ type call struct {
 	unknown *Error
 	// lostAt is when the first answer was lost. The request may have run for any time before.
 	lostAt time.Time
+	// refusedAt is when a node first refused the request for lack of a quorum.
+	refusedAt time.Time
 	// moves counts the changes of node or session.
 	moves int
 	// failover is zero if the request stays at a node that refuses it.
@@ -72,7 +74,7 @@ func (r *call) run(ctx context.Context) (*Results, error) {
 		r.conn.outcomePending = false
 		r.conn.database.endRequest()
 	}()
-	for begun := time.Now(); ; {
+	for {
 		frame, err := r.attempt(ctx)
 		// An idle session receives the news of its node only together with this answer.
 		if err == nil && r.reads && r.failover.left > 0 && r.leaveUnready(ctx) {
@@ -96,13 +98,16 @@ func (r *call) run(ctx context.Context) (*Results, error) {
 			if err := r.conn.connector.awaitStart(ctx); err != nil {
 				return nil, err
 			}
-			begun = time.Now()
+			r.refusedAt = time.Time{}
 			continue
+		}
+		if refused != nil && refused.Class == ClassNoQuorum && r.refusedAt.IsZero() {
+			r.refusedAt = time.Now()
 		}
 		if r.failOver(ctx, refused) || r.leaveDropped(err) {
 			continue
 		}
-		if ctx.Err() != nil || !r.shouldRepeat(refused, begun) || r.prepareRepeat(ctx, refused) != nil {
+		if ctx.Err() != nil || !r.shouldRepeat(refused) || r.prepareRepeat(ctx, refused) != nil {
 			return nil, r.finalError(ctx, err, refused)
 		}
 	}
@@ -113,18 +118,18 @@ func (r *call) run(ctx context.Context) (*Results, error) {
 func (r *call) repeatable() bool { return r.numbered && (r.atomic || r.single) }
 
 // shouldRepeat reports whether to repeat the request after a failed attempt. refused is nil if no node answered.
-func (r *call) shouldRepeat(refused *Error, begun time.Time) bool {
+func (r *call) shouldRepeat(refused *Error) bool {
 	switch {
 	case r.within:
 		return false
 	case r.unknown != nil:
 		known := refused != nil && !r.streamLost && (refused.isFinal() || refused.Retry != RetrySame || refused.Class == ClassSession)
 		patience := max(cmp.Or(r.repeatTimeout, RepeatPatience), r.conn.outageTimeout())
-		return !known && time.Since(cmp.Or(r.lostAt, begun))+NoQuorumPause < patience
+		return !known && time.Since(r.lostAt)+NoQuorumPause < patience
 	case refused == nil || refused.Retry != RetrySame:
 		return false
 	case refused.Class == ClassNoQuorum:
-		return time.Since(begun)+NoQuorumPause < NoQuorumPatience
+		return time.Since(r.refusedAt)+NoQuorumPause < NoQuorumPatience
 	case refused.Class == ClassShuttingDown, refused.Class == ClassSession:
 		r.moves++
 		return r.moves <= maxMoves

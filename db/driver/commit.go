@@ -92,7 +92,7 @@ func (c *Conn) ResolveCommit(ctx context.Context, id CommitID) error {
 	c.closeStream()
 	c.session, c.seq, c.storedAt, c.outcomePending = id.Session[:], id.Seq-1, time.Now(), true
 	c.database.id, c.database.pinned = id.Database, true
-	call := &call{conn: c, single: true, transacts: true, numbered: true}
+	call := &call{conn: c, single: true, transacts: true, numbered: true, lostAt: time.Now()}
 	// The other Conn may have sent the commit, so only a final answer proves a rollback.
 	call.unknown = &Error{Class: ClassOutcomeUnknown, Retry: RetryNever, Offset: -1,
 		Message: "outcome unknown: the cluster cannot tell whether the transaction was committed; check that before you repeat it"}

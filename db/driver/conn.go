@@ -19,7 +19,8 @@ const (
 	// CancelGrace is how long a node may take to answer after a Cancel. Then the driver closes the stream, and the next
 	// request opens another one. After a deadline the driver waits only 300 ms.
 	CancelGrace = 2 * time.Second
-	// NoQuorumPatience is how long the driver repeats a request that a node refuses because it has no quorum.
+	// NoQuorumPatience is how long the driver repeats a request that a node refuses because it has no quorum. It
+	// counts from the first refusal.
 	NoQuorumPatience = time.Second
 	// RepeatPatience is how long the driver repeats a write whose answer was lost, with the same write number, unless
 	// its context ends first.

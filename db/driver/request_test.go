@@ -154,6 +154,27 @@ func TestShuttingDown(t *testing.T) {
 	}
 }
 
+// TestNoQuorumAfterSlowAttempt proves that the time before the first refusal does not count as patience.
+func TestNoQuorumAfterSlowAttempt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake(1)
+		refused := false
+		f.nodes[0].serve = func(s *fakeSession, frame *sqlpb.ClientFrame) {
+			if refused {
+				s.answer(frame)
+				return
+			}
+			refused = true
+			time.Sleep(2 * NoQuorumPatience)
+			s.send(failed(frame.GetExecute().Id, sqlpb.Class_CLASS_NO_QUORUM, sqlpb.Retry_RETRY_SAME, "no quorum"))
+		}
+		run(t, f.open(t, Config{NoDiscovery: true}), "insert")
+		if got := f.nodes[0].executed(); len(got) != 2 {
+			t.Errorf("the node got %v, want two attempts", got)
+		}
+	})
+}
+
 // TestNoQuorum proves that a write that was refused for lack of a quorum is repeated with the same number for
 // NoQuorumPatience if there is no other address. The caller sees only the final success, or the last refusal.
 func TestNoQuorum(t *testing.T) {
