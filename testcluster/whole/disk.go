@@ -10,7 +10,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/rsqld/rsqld/raft/wal"
 )
@@ -21,6 +23,8 @@ import (
 type disk struct {
 	wal.Files
 	dir string
+	// syncTime is the duration of each sync of the log, in nanoseconds.
+	syncTime atomic.Int64
 
 	mu   sync.Mutex            // guards the fields below; held during a crash, so that no operation begins
 	undo map[string][]replaced // by the path relative to dir, oldest first
@@ -218,6 +222,7 @@ func (f *diskFile) Sync() error {
 	if hung != nil {
 		<-hung
 	}
+	time.Sleep(time.Duration(f.disk.syncTime.Load()))
 	f.disk.synced(f.name)
 	return nil
 }

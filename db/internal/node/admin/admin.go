@@ -156,6 +156,9 @@ func (c *caller) control(ctx context.Context, request *sqlpb.Control) *sqlpb.Ser
 		last, failed = c.runOnLeader(ctx, v, request, leader, term)
 		return failed
 	})
+	if failed != nil && request.Verb == "transfer" {
+		failed = asTransferError(failed)
+	}
 	if failed != nil {
 		return fault.Frame(request.Id, failed)
 	}
@@ -167,7 +170,7 @@ func (c *caller) runOnLeader(ctx context.Context, v verb, request *sqlpb.Control
 	if leader != c.admin.self.Node {
 		last, replaced, failed := c.session.RelayControl(ctx, leader, request, !v.repeats)
 		if request.Verb == "transfer" && replaced {
-			return c.transferred(ctx, request)
+			return c.transferred(ctx, request, leader, term)
 		}
 		return last, failed
 	}

@@ -34,6 +34,9 @@ const (
 // FullText begins the message of an error with CodeFull.
 const FullText = "database or disk is full: "
 
+// BusyText begins the message of Busy.
+const BusyText = "database is locked: "
+
 // Protocol returns the error of an invalid request, which would fail again.
 func Protocol(format string, args ...any) *Error {
 	return &Error{Class: sqlpb.Class_CLASS_PROTOCOL, Message: fmt.Sprintf(format, args...)}
@@ -81,7 +84,7 @@ func ReadOnly(format string, args ...any) *Error {
 // Busy returns an error for a request that changed nothing because another operation blocks it.
 func Busy(why string) *Error {
 	return &Error{Class: sqlpb.Class_CLASS_BUSY, Retry: sqlpb.Retry_RETRY_SAME, Code: codeBusy, Extended: codeBusy,
-		Message: "database is locked: " + why, Unchanged: true}
+		Message: BusyText + why, Unchanged: true}
 }
 
 // BusyTransaction returns an error for a transaction that was rolled back because of other sessions.
