@@ -223,7 +223,8 @@ func TestJointConfigurationNeedsBothMajoritiesToLead(t *testing.T) {
 	if run(cl); len(m.reads) != 1 || m.reads[0].Err != nil {
 		t.Errorf("both majorities answered, reads are %+v", m.reads)
 	}
-	for range 9 {
+	for range 59 {
+		m.node.lead.transferSince = m.node.now // the transfer must not time out
 		m.node.Tick()
 	}
 	step(t, m, alive(2), alive(3))

@@ -23,7 +23,7 @@ type Config struct {
 	// one.
 	Seed uint64
 	// ElectionTicks is the minimum of T: a node campaigns after [T, 2T) ticks without a leader, and a leader without a
-	// quorum steps down after T. T is longer if the voters are far from each other (SetRoundTrip).
+	// quorum steps down after 6T. T is longer if the voters are far from each other (SetRoundTrip).
 	ElectionTicks int
 	// HeartbeatTicks is the minimum interval of heartbeats and of repeated requests. It must be less than
 	// ElectionTicks. A longer T increases it.

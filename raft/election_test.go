@@ -56,7 +56,7 @@ func TestRepeatedVoteChecksTheLog(t *testing.T) {
 func TestStepDownKeepsTheVote(t *testing.T) {
 	cl, m := lead(t, voters(1, 2, 3), HardState{Term: 1})
 	run(cl)
-	for range 10 {
+	for range 60 {
 		m.node.Tick()
 	}
 	if m.node.role != Follower || m.node.hard != (HardState{Term: 2, Vote: 1}) {

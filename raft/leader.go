@@ -92,10 +92,9 @@ func (n *Node) resign() {
 	}
 }
 
-// tickLeader handles a tick on a leader. The leader steps down when no quorum is alive (§6.2). This happens about when
-// the first follower campaigns, or some heartbeats later if the leader was idle.
+// tickLeader handles a tick on a leader. The leader steps down when it has lost its quorum (§6.2).
 func (n *Node) tickLeader(repeat bool) {
-	if !n.quorumAlive() {
+	if n.quorumLost() {
 		n.becomeFollower(n.hard.Term, 0, "lost quorum")
 		return
 	}
@@ -134,14 +133,21 @@ func (n *Node) requestHeartbeat(p *peer) {
 	p.heartbeatDue, p.checkDue, p.askedAt = true, true, n.now
 }
 
-// quorumAlive reports whether this leader has contact with a quorum.
-func (n *Node) quorumAlive() bool {
+// quorumTimeouts is the time after which a leader without answers of a quorum steps down, in multiples of T. Answers
+// are often later than T on a lossy link, or when heartbeats queue behind the leader's own entries, although no
+// follower wants another leader. Safety does not depend on this time, because each commit and each read needs new
+// answers. It delays an election only if that needs the vote of this leader, or of a node that still hears it.
+const quorumTimeouts = 6
+
+// quorumLost reports whether this leader has had no contact with a quorum for too long. Distant peers get more time.
+func (n *Node) quorumLost() bool {
+	grace := uint64((quorumTimeouts - 1) * n.electionTicks)
 	return n.reached(1, func(p *peer) uint64 {
-		if n.alive(p) {
+		if n.now-p.ackedAt < n.answerTimeout(p)+grace {
 			return 1
 		}
 		return 0
-	}) > 0
+	}) == 0
 }
 
 // quorumSilence returns the ticks since the last contact with a quorum: since the newest tick at or after which every

@@ -5,30 +5,29 @@ import (
 	"testing"
 )
 
-// A leader steps down T after the last answer that completed a quorum, not up to 2T after it. Rejections count as
-// answers.
-func TestCheckQuorumTakesT(t *testing.T) {
+// A leader steps down 6T after the last answer that completed a quorum, and no later. Rejections count as answers.
+func TestCheckQuorumTakesSixT(t *testing.T) {
 	_, m := lead(t, voters(1, 2, 3), HardState{Term: 1})
 	for range 7 {
 		m.node.Tick()
 	}
 	step(t, m, AppendAck{Envelope: Envelope{3, 1, 2}, Rejected: true, Prev: 1})
-	for range 9 {
+	for range 59 {
 		m.node.Tick()
 	}
-	if m.node.role != Leader || m.node.Status().ContactTicks != 9 {
-		t.Fatalf("after T-1 ticks: %s, contact %d ticks ago", m.node.role, m.node.Status().ContactTicks)
+	if m.node.role != Leader || m.node.Status().ContactTicks != 59 {
+		t.Fatalf("after 6T-1 ticks: %s, contact %d ticks ago", m.node.role, m.node.Status().ContactTicks)
 	}
 	m.node.Tick()
 	if m.node.role != Follower {
-		t.Fatal("it is still leader after T ticks")
+		t.Fatal("it is still leader after 6T ticks")
 	}
 }
 
 // Answers of learners do not count for CheckQuorum.
 func TestLearnersAreNoQuorum(t *testing.T) {
 	_, m := lead(t, Configuration{Voters: []ID{1, 2}, Learners: []ID{3}}, HardState{Term: 1})
-	for range 10 {
+	for range 60 {
 		m.node.Tick()
 		_ = m.node.Step(HeartbeatAck{Envelope: Envelope{3, 1, 2}}) // stale in the last round
 	}

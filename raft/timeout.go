@@ -15,7 +15,7 @@ package raft
 //   - A peer is alive for T after its last answer, or for three round trips to it if that is longer.
 //
 // Limit: a working leader is replaced if the bandwidth of its links drops a thousandfold during a large write, because
-// its heartbeats wait behind the packets that it has already sent.
+// its heartbeats wait for seconds behind the packets that it has already sent.
 
 const (
 	// tripsPerTimeout is the minimum T in round trips.

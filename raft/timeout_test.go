@@ -80,17 +80,18 @@ func TestDistantPeerIsAlive(t *testing.T) {
 		}
 		m.node.Tick()
 	}
-	if m.node.role != Leader {
-		t.Fatal("the leader stepped down, but a near voter has answered and the distant one needs longer")
-	}
 	for _, peer := range m.node.Status().Peers {
 		if want := peer.ID == 3 || peer.ID == 5; peer.Alive != want {
 			t.Errorf("node %d is alive: %v, want %v", peer.ID, peer.Alive, want)
 		}
 	}
-	for range 5 {
+	for range 54 {
 		m.node.Tick()
 	}
+	if m.node.role != Leader {
+		t.Fatal("the leader stepped down, but a near voter has answered and the distant one needs longer")
+	}
+	m.node.Tick()
 	if m.node.role != Follower {
 		t.Error("the leader leads without a quorum")
 	}
@@ -152,7 +153,7 @@ func TestShorterTimeout(t *testing.T) {
 	leader.SetRoundTrip(3, 80)
 	cl.tick(100, distant)
 	leader.SetRoundTrip(3, 0)
-	for range 2 * leader.ElectionTicks() {
+	for range 7 * leader.ElectionTicks() {
 		leader.Tick()
 	}
 	if leader.role == Leader {

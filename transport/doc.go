@@ -53,7 +53,7 @@
 // datagrams. Appends and their acknowledgements use one ordered stream per direction. The sending goroutine passes a
 // small message directly to QUIC, and the reading goroutine delivers it, so a write of the cluster needs no goroutine
 // switch here. Messages that QUIC cannot take immediately wait in a queue with limits for messages and bytes.
-// OnUnreachable reports lost messages.
+// OnUnreachable reports lost messages. While a large append arrives, the last heartbeat is repeated (heartbeat.go).
 //
 // A message is delivered only if its cluster, sender, receiver and incarnation match its connection.
 //

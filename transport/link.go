@@ -41,6 +41,7 @@ type link struct {
 	appends   *bufio.Reader // of the peer
 	meter     appendMeter   // the source of appends
 	prober    prober
+	repeater  heartbeatRepeater
 	datagrams chan raft.Message
 	group     sync.WaitGroup // all goroutines of the link
 	// done is closed after the end of the link and all its goroutines.
@@ -345,7 +346,7 @@ func (l *link) acceptAppends(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("waiting for the peer to accept this node: %w", explain(err))
 	}
-	l.meter.stream = str
+	l.meter.stream, l.meter.onPart = str, l.repeatHeartbeat
 	l.appends = bufio.NewReaderSize(&l.meter, sqlconn.FlushBytes)
 	_, err = l.readHeader(l.appends, str, peerpb.StreamHeader_KIND_APPEND)
 	return err
@@ -382,6 +383,13 @@ func (l *link) readAppend(buffer []byte) ([]byte, error) {
 	return wire.ReadFrameBytes(l.appends, wire.MaxPeerFrame, buffer)
 }
 
+// repeatHeartbeat delivers the peer's last heartbeat again if that is due.
+func (l *link) repeatHeartbeat() {
+	if m, due := l.repeater.repeat(time.Now()); due {
+		l.endpoint.config.OnMessage(m)
+	}
+}
+
 // sendClock sends the peer the clock of this node, the age of the cluster and the free disk space.
 func (l *link) sendClock() {
 	config := &l.endpoint.config
@@ -415,6 +423,9 @@ func (l *link) deliverDatagram(encoded []byte) {
 	envelope, _ := l.decode(encoded) // an error is counted and does not affect the connection
 	if envelope.Message != nil {
 		l.endpoint.config.OnClock(l.peer, envelope.Clock)
+	}
+	if m, is := envelope.Message.(raft.Heartbeat); is {
+		l.repeater.remember(m, time.Now())
 	}
 	l.dispatch(envelope.Message)
 }

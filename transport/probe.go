@@ -67,12 +67,17 @@ type appendMeter struct {
 	bytes  atomic.Uint64
 	// inFrame reports that a frame has arrived in part.
 	inFrame atomic.Bool
+	// onPart is called when a further part of a frame has arrived.
+	onPart func()
 }
 
 // Read implements [io.Reader].
 func (m *appendMeter) Read(p []byte) (int, error) {
 	n, err := m.stream.Read(p)
 	m.bytes.Add(uint64(n))
+	if n > 0 && m.inFrame.Load() {
+		m.onPart()
+	}
 	return n, err
 }
 

@@ -277,7 +277,7 @@ var (
 	ErrNoRoom = errors.New("the leader's log has no room")
 
 	// ErrTransferFailed is returned if the target of a leadership transfer did not take over in time. This node is
-	// still the leader.
+	// still the leader, but a slow target may yet begin or win its election.
 	ErrTransferFailed = errors.New("leadership transfer failed: the target did not take over in time")
 )
 

@@ -303,7 +303,7 @@ func TestReadRoundsAreBounded(t *testing.T) {
 			}
 		}})
 	}
-	for range 2 * raft.DefaultElectionTicks {
+	for range 7 * raft.DefaultElectionTicks {
 		b.tick()
 	}
 	if want := []string{"3 busy", "0 lost", "1 lost", "2 lost"}; !slices.Equal(answers, want) {

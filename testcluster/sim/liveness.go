@@ -278,7 +278,7 @@ func leaderOf(nodes []*node) (leader *node) {
 const convergenceSlack = 20
 
 // silence is the time after which a leader without contact to a quorum must have stepped down. CheckQuorum (§6.2)
-// permits T. The rest allows for wrong clocks and delays inside a process.
+// takes 6T. The rest allows for wrong clocks and delays inside a process.
 func (w *World) silence() time.Duration { return 10 * w.timeout() }
 
 // contact records for the checker when a process received messages.

@@ -80,6 +80,11 @@ type Network struct {
 	// each pair of ports is empty.
 	rate int
 	free map[[2]int]time.Time
+	// uplink is the rate at which each node sends UDP packets in bytes per second, or 0. Packets wait for at most
+	// uplinkQueue. uplinkFree is the time at which the queue of each port is empty.
+	uplink      int
+	uplinkQueue time.Duration
+	uplinkFree  map[int]time.Time
 	// members and outside are the fixed round trips between nodes, and between a node and a client, or 0.
 	members, outside time.Duration
 	// packets is the number of sent packets, and lost the number of those that did not arrive.
@@ -122,6 +127,33 @@ func (n *Network) Place(members, clients time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.members, n.outside = members, clients
+}
+
+// Uplinks connects each node through a router that sends rate bytes per second. The UDP packets to all peers share its
+// queue, which drops those that would wait for longer than queue. Faults add to this, and Heal does not change it.
+func (n *Network) Uplinks(rate int, queue time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.uplink, n.uplinkQueue, n.uplinkFree = rate, queue, make(map[int]time.Time)
+}
+
+// enqueue returns the time that a packet spends in the uplink of a port, and whether the queue has room for it. The
+// caller holds mu.
+func (n *Network) enqueue(port, size int) (wait time.Duration, fits bool) {
+	if n.uplink == 0 {
+		return 0, true
+	}
+	wait = departure(n.uplinkFree[port], size, n.uplink)
+	if wait > n.uplinkQueue {
+		return 0, false
+	}
+	n.uplinkFree[port] = time.Now().Add(wait)
+	return wait, true
+}
+
+// departure returns the time until a packet has left a queue that would be empty at free.
+func departure(free time.Time, size, rate int) time.Duration {
+	return max(0, time.Until(free)) + time.Duration(size)*time.Second/time.Duration(rate)
 }
 
 // latency returns the time that a packet takes without faults. The caller holds mu.
@@ -187,12 +219,13 @@ func (n *Network) SendPacket(p simnet.Packet) error {
 	if target != nil && !target.LocalAddr().(*net.UDPAddr).IP.Equal(p.To.(*net.UDPAddr).IP) {
 		target = nil // the node has moved
 	}
+	wait, queued := n.enqueue(from, len(p.Data))
 	delay, fits := n.admit(from, to, len(p.Data))
-	if n.sockets[from] == nil || target == nil || !fits || n.loses(numberOf(from), numberOf(to)) {
+	if n.sockets[from] == nil || target == nil || !queued || !fits || n.loses(numberOf(from), numberOf(to)) {
 		n.lost++
 		return nil
 	}
-	time.AfterFunc(delay+n.latency(numberOf(from), numberOf(to)), func() { target.RecvPacket(p) })
+	time.AfterFunc(wait+delay+n.latency(numberOf(from), numberOf(to)), func() { target.RecvPacket(p) })
 	return nil
 }
 
@@ -207,7 +240,7 @@ func (n *Network) admit(from, to, size int) (delay time.Duration, fits bool) {
 		return n.delay, n.largest == 0 || size <= n.largest
 	}
 	pair := [2]int{from, to}
-	delay = max(0, time.Until(n.free[pair])) + time.Duration(size)*time.Second/time.Duration(n.rate)
+	delay = departure(n.free[pair], size, n.rate)
 	if fits = delay <= longestQueue || size <= smallPacket; fits {
 		n.free[pair] = time.Now().Add(delay)
 	}

@@ -29,6 +29,9 @@ func (cl *Cluster) AtLeader(ctx context.Context, attempt func(leader raft.ID, te
 	since, tried := begun, raft.Term(0)
 	var unknown *fault.Error
 	for {
+		if failed := cl.AwaitContact(ctx); failed != nil {
+			return failed.Final(unknown)
+		}
 		leader, term, changed := cl.replica.Leader()
 		var failed *fault.Error
 		left := cl.NoLeaderWait()
@@ -63,6 +66,24 @@ func (cl *Cluster) AtLeader(ctx context.Context, attempt func(leader raft.ID, te
 		waiting.End()
 		if err != nil {
 			return err.Final(unknown)
+		}
+	}
+}
+
+// AwaitContact waits while this node leads although no quorum has answered for an election timeout. Soon it either
+// gets answers or steps down. A write that has waited can then be refused, while the outcome of one that was proposed
+// would be unknown.
+func (cl *Cluster) AwaitContact(ctx context.Context) *fault.Error {
+	for {
+		leader, _, changed := cl.replica.Leader()
+		if leader != cl.self.Node || cl.sinceQuorum() < cl.replica.ElectionTimeout() {
+			return nil
+		}
+		waiting := usage.Begin(ctx, usage.Election)
+		_, failed := task.Pause(ctx, RetryDelay, changed)
+		waiting.End()
+		if failed != nil {
+			return failed
 		}
 	}
 }

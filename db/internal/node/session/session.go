@@ -246,6 +246,9 @@ func (s *Session) AtLeader(ctx context.Context, attempt func(leader raft.ID, ter
 	if !s.Relayed {
 		return s.server.cluster.AtLeader(ctx, attempt)
 	}
+	if failed := s.server.cluster.AwaitContact(ctx); failed != nil {
+		return failed
+	}
 	leader, term, _ := s.server.replica.Leader()
 	if leader != s.server.self.Node {
 		return s.server.cluster.NotLeader()
