@@ -1,144 +1,212 @@
 package db
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
-	"strconv"
-	"strings"
+	"slices"
+	"syscall"
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/internal/node/address"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/internal/node/task"
+	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/identity"
 )
 
-// withPort adds the default port to a host without one.
-func withPort(address string) string {
-	host := strings.TrimSuffix(strings.TrimPrefix(address, "["), "]")
-	_, err := netip.ParseAddr(host)
-	isName := !strings.ContainsAny(address, ":/[] ") && strings.Trim(address, "0123456789") != ""
-	if err == nil || isName {
-		return net.JoinHostPort(host, driver.DefaultPort)
+const (
+	// startLookup limits the questions to DNS during the start of a member, which followAddress repeats.
+	startLookup = time.Second
+	// networkWait is how long a member waits for the address in Config.Listen, which a machine gets late in its boot.
+	networkWait = 2 * time.Minute
+	// maxLocateInterval is the time between two checks of a node's address while nothing changes.
+	maxLocateInterval = 16 * time.Second
+)
+
+// Address returns the advertised address, HOST:PORT. Without Config.Listen and Config.Advertise, it changes if the
+// machine gets another one.
+func (n *Node) Address() string { return n.place.Load().Address }
+
+func (c *Config) choosesAddress() bool { return c.Listen == "" && c.PacketConn == nil }
+
+func (c *Config) joinList() address.List { return address.List{Entries: c.Join, Nodes: c.InitNodes} }
+
+func (n *Node) addressRule() address.Rule {
+	return address.Rule{
+		Network: address.System{}, Join: n.config.joinList(), Advertise: n.config.Advertise,
+		HasSecret: !n.secret.IsZero(), Stored: n.self.Address,
 	}
-	return address
 }
 
-// listenAddresses returns the addresses on which the node tries to listen, in this order.
-func (n *Node) listenAddresses(ctx context.Context) ([]string, error) {
-	switch c := &n.config; {
-	case c.Listen != "":
-		return []string{c.Listen}, nil
-	case c.Advertise != "":
-		return []string{addressTowards(c.Join, c.Advertise)}, nil
-	case n.self.Address != "":
-		return n.addressesOfMember(), nil
-	case len(c.Join) == 0:
-		return []string{DefaultListen}, nil
+// memberAddresses returns the addresses of the other members. Until the node has applied its own admission, they are
+// those that it received when it joined.
+func (n *Node) memberAddresses() (addresses []string) {
+	if n.engine != nil && n.engine.MemberKey(n.self.Node) != nil {
+		for _, m := range n.engine.Members() {
+			if m.ID != n.self.Node {
+				addresses = append(addresses, m.Address)
+			}
+		}
+		return addresses
 	}
-	return n.addressesOfJoiner(ctx)
-}
-
-// addressTowards returns the address that reaches peers on other machines, with the port of another address. Without
-// such peers it is DefaultListen.
-func addressTowards(peers []string, withPortOf string) string {
-	r, err := findRoute(peers)
-	if err != nil || !r.remote {
-		return DefaultListen
-	}
-	_, port, _ := net.SplitHostPort(withPortOf) // it was checked
-	return net.JoinHostPort(r.source, port)
-}
-
-func (n *Node) addressesOfMember() []string {
-	stored := n.self.Address
-	other := addressTowards(n.config.Join, stored) // the machine may have got another address
-	hasJoined := len(n.self.Members) > 1 && n.self.Epoch == identity.Epoch{}
-	if isLoopback(stored) && (!hasJoined || other != DefaultListen) { // a restore leaves a random port
-		return []string{other, stored}
-	}
-	return []string{stored, other}
-}
-
-// addressesOfJoiner waits until the name of a peer resolves, and the network has a route to it.
-func (n *Node) addressesOfJoiner(ctx context.Context) (addresses []string, _ error) {
-	r, err := findRoute(n.config.Join)
-	if err != nil {
-		n.log.Info("could not join yet", "err", err)
-	}
-	for ; err != nil; r, err = findRoute(n.config.Join) {
-		if !task.Sleep(ctx, time.Second) {
-			return nil, fmt.Errorf("choosing an address that reaches --join: %w", err)
+	for _, m := range n.self.Members {
+		if m.Node != n.self.Node {
+			addresses = append(addresses, m.Address)
 		}
 	}
-	if r.remote || !n.secret.IsZero() { // with a secret, Join contains the node's own address
-		return []string{withPort(r.source)}, nil
-	}
-	const firstPort, ports = 4001, 9 // a peer on this machine may have the first one
-	for port := firstPort; port < firstPort+ports; port++ {
-		addresses = append(addresses, net.JoinHostPort(r.source, strconv.Itoa(port)))
-	}
-	return addresses, nil
+	return addresses
 }
 
-// A route leads to the peers of a new node.
-type route struct {
-	// source is the IP address from which this machine sends to them.
-	source string
-	// remote reports that none of them is on this machine.
-	remote bool
-}
-
-// findRoute asks the operating system for the route, and sends nothing. It fails only if no peer has one.
-func findRoute(peers []string) (route, error) {
-	r := route{source: "127.0.0.1", remote: true}
-	var errs []error
-	for _, peer := range peers {
-		source, target, err := endsOfRoute(peer)
-		if err != nil {
-			errs = append(errs, err)
-			continue
+// listenOn listens on one address, unless the program has provided the socket.
+func (n *Node) listenOn(s *sockets, listen string) error {
+	if n.config.PacketConn == nil {
+		if err := s.bind(listen); err != nil {
+			return err
 		}
-		if isLoopback(r.source) && !source.IsLoopback() {
-			r.source = source.String()
-		}
-		r.remote = r.remote && !source.IsLoopback() && source != target
 	}
-	if len(errs) == len(peers) {
-		return route{}, errors.Join(errs...)
-	}
-	return r, nil
-}
-
-func endsOfRoute(peer string) (source, target netip.Addr, _ error) {
-	address, err := net.ResolveUDPAddr("udp", peer)
-	if err != nil {
-		return source, target, err
-	}
-	conn, err := net.DialUDP("udp", nil, address)
-	if err != nil {
-		return source, target, err
-	}
-	return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap(), address.AddrPort().Addr().Unmap(), conn.Close()
-}
-
-// checkReachable keeps a new node from joining with an address that its peers on other machines cannot reach.
-func (n *Node) checkReachable() error {
-	if n.config.PacketConn != nil || n.config.Advertise != "" || !isLoopback(n.address) {
-		return nil
-	}
-	if r, err := findRoute(n.config.Join); err == nil && r.remote { // the join reports a missing route
-		return fmt.Errorf("%w: --listen %s is reachable only from this machine, but --join %s is another one: "+
-			"omit --listen, or use --listen %s", fault.ErrUsage, n.address, n.config.Join[0], withPort(r.source))
-	}
+	n.place.Store(&address.Place{Address: cmp.Or(n.config.Advertise, s.packets.LocalAddr().String())})
 	return nil
 }
 
-// isLoopback reports whether a host, with or without a port, can only be reached from its own machine.
-func isLoopback(address string) bool {
-	host, _, _ := net.SplitHostPort(withPort(address))
-	return host == "localhost" || net.ParseIP(host).IsLoopback()
+// listenAt listens on the port of a place that the node has chosen.
+func (n *Node) listenAt(s *sockets, place address.Place) error {
+	port := address.Port(place.Address)
+	if !n.addressRule().ListensOnAll(n.memberAddresses()) {
+		return n.listenOn(s, net.JoinHostPort(address.Host(DefaultListen), port))
+	}
+	if err := s.bind(":" + port); err != nil {
+		if !place.IP.IsValid() || place.IP.IsLoopback() || s.bind(net.JoinHostPort(place.IP.String(), port)) != nil {
+			return err
+		}
+		n.log.Warn("the node listens on only one address, because its port is in use on another one",
+			"address", s.packets.LocalAddr(), "err", err)
+	}
+	if port == "0" {
+		place = place.OnPort(address.Port(s.packets.LocalAddr().String()))
+	}
+	n.place.Store(&place)
+	return nil
+}
+
+// listenAsMember opens the sockets of a node that has run before.
+func (n *Node) listenAsMember(ctx context.Context, s *sockets) error {
+	if !n.config.choosesAddress() {
+		return n.awaitListen(ctx, s)
+	}
+	rule, members, last := n.addressRule(), n.memberAddresses(), n.self.Address
+	hasJoined := len(n.self.Members) > 1 && n.self.Epoch == identity.Epoch{}
+	if !address.IsNetwork(last) && !hasJoined { // a restore leaves a random port
+		last = DefaultListen
+	}
+	switch {
+	case rule.ListensOnAll(members):
+		ctx, cancel := context.WithTimeout(ctx, startLookup)
+		defer cancel()
+		return n.listenAt(s, rule.Locate(ctx, last, members))
+	case n.config.Advertise != "" && !hasJoined:
+		return n.listenOn(s, DefaultListen)
+	}
+	err := n.listenOn(s, cmp.Or(n.config.Advertise, last))
+	if err != nil && last != n.self.Address && n.listenOn(s, n.self.Address) == nil {
+		return nil
+	}
+	return err
+}
+
+// awaitListen listens on Config.Listen. If that is a name or the address of the last run, it waits for the network.
+func (n *Node) awaitListen(ctx context.Context, s *sockets) error {
+	isUnchanged := address.IsName(n.config.Listen) || cmp.Or(n.config.Advertise, n.config.Listen) == n.self.Address
+	ctx, cancel := context.WithTimeout(ctx, networkWait)
+	defer cancel()
+	for attempt := 0; ; attempt++ {
+		err := n.listenOn(s, n.config.Listen)
+		if !isUnchanged || !errors.Is(err, syscall.EADDRNOTAVAIL) && !errors.As(err, new(*net.DNSError)) {
+			return err
+		}
+		if attempt == 0 {
+			n.log.Warn("the node waits for its network", "limit", networkWait, "err", err)
+		}
+		if !task.Sleep(ctx, time.Second) {
+			return err
+		}
+	}
+}
+
+// moveToSparePort ends the use of the port that the system has chosen for a join. A member that publishes an address
+// replaces nobody.
+func (n *Node) moveToSparePort(ctx context.Context, s *sockets) error {
+	rule, members := n.addressRule(), n.memberAddresses()
+	place := *n.place.Load()
+	if rule.ListensOnAll(members) {
+		place = rule.Locate(ctx, place.Address, members)
+	}
+	for _, port := range rule.SparePorts(ctx, members) {
+		if n.listenAt(s, place.OnPort(port)) == nil {
+			return nil
+		}
+	}
+	return n.listenAt(s, place)
+}
+
+// servesDefaultAddress reports whether the node should also accept clients at DefaultListen, where commands look for it.
+func (n *Node) servesDefaultAddress(ctx context.Context) bool {
+	if !n.config.choosesAddress() || !n.place.Load().IP.IsValid() || address.Port(n.Address()) == driver.DefaultPort {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, startLookup)
+	defer cancel()
+	return slices.Contains(n.addressRule().SparePorts(ctx, n.memberAddresses()), driver.DefaultPort)
+}
+
+// storeAddress writes the address to node.json, where the next start and clients on this machine find it.
+func (n *Node) storeAddress() {
+	self := n.self
+	self.Address = n.Address()
+	if err := n.dir.Commit(self); err != nil { // the disk may be full
+		n.log.Warn("the new address of the node was not stored", "node", self.Node, "address", self.Address, "err", err)
+	}
+}
+
+// followAddress keeps the address of a node that listens on all addresses up to date. It stores one only when the
+// cluster has published it, because the first route of a booting machine may not be the one that reaches the peers.
+func (n *Node) followAddress(ctx context.Context) {
+	rule, stored := n.addressRule(), n.self.Address
+	for rest := time.Second; ; rest = min(2*rest, maxLocateInterval) {
+		before := n.Address()
+		place := rule.Locate(ctx, before, n.memberAddresses())
+		if ctx.Err() != nil {
+			return
+		}
+		n.place.Store(&place)
+		if place.Address != before {
+			n.log.Info("the node has a new address", "node", n.self.Node, "address", place.Address, "before", before)
+		}
+		self, _ := n.cluster.Member(n.self.Node)
+		if leader, _, _ := n.replica.Leader(); leader == 0 || self.Address != place.Address {
+			rest = time.Second
+		} else if stored != place.Address && address.IsNetwork(place.Address) {
+			n.storeAddress()
+			stored = place.Address
+		}
+		if !task.Sleep(ctx, transport.UntilNext(rest)) {
+			return
+		}
+	}
+}
+
+// checkReachable keeps a new node from joining with an address that its peers on other machines cannot reach.
+func (n *Node) checkReachable(ctx context.Context) error {
+	if n.config.PacketConn != nil || n.config.Advertise != "" || address.IsNetwork(n.Address()) {
+		return nil
+	}
+	if source, isRemote := n.addressRule().RemoteSource(ctx); isRemote {
+		return fmt.Errorf("%w: --listen %s is reachable only from this machine, but --join %s is another one: "+
+			"omit --listen, or use --listen %s",
+			fault.ErrUsage, n.Address(), n.config.Join[0], address.WithPort(source.String()))
+	}
+	return nil
 }

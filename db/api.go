@@ -15,7 +15,7 @@ import (
 // MaxUploadPiece is the maximum size of a piece in the verb upload, in bytes.
 const MaxUploadPiece = restore.MaxPiece
 
-// Init lets the node at address (host:port) create the cluster of the nodes that were started with the same join secret.
+// Init lets the node at address (HOST[:PORT]) create the cluster of the nodes that were started with the same join secret.
 // It returns when that node is a member. created is false if the cluster already existed. The nodes may start up
 // to three seconds after the call. [Config.Init] waits for them without a limit.
 func Init(ctx context.Context, address, secret string) (cluster [16]byte, created bool, err error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/disk"
 	"github.com/rsqld/rsqld/db/internal/node/heal"
+	"github.com/rsqld/rsqld/db/internal/node/join"
 	"github.com/rsqld/rsqld/db/internal/node/longwrite"
 	"github.com/rsqld/rsqld/db/internal/node/measure"
 	"github.com/rsqld/rsqld/db/internal/node/member"
@@ -35,7 +36,7 @@ func (n *Node) connect(conn *sockets, log *wal.WAL, recovered wal.Recovered) (er
 		n.log.Warn("the last addresses of the members are lost, so this node needs DNS to find them", "err", err)
 	}
 	n.endpoint, err = transport.Listen(transport.Config{
-		Conn: conn.packets, Listeners: conn.clients, Identity: n.keyring.Identity(), Epoch: n.self.Epoch,
+		Conn: conn.packets, Listeners: conn.listeners(), Identity: n.keyring.Identity(), Epoch: n.self.Epoch,
 		Executions: n.versions.Executions(), Execution: n.engine.Execution, Logger: n.log,
 		Incarnation: transport.Incarnation(n.config.Clock()), Limits: n.config.Limits, Memory: &n.memory.Requests,
 		OnMessage: func(m raft.Message) {
@@ -121,7 +122,7 @@ func (n *Node) assembleView() {
 		Timeout: n.config.Timeout,
 	})
 	n.peers = cluster.NewPeers(cluster.PeersConfig{
-		Address: n.address, Cluster: n.cluster, Endpoint: n.endpoint, Log: n.log, Replica: n.replica, Self: n.self,
+		Address: n.Address, Cluster: n.cluster, Endpoint: n.endpoint, Log: n.log, Replica: n.replica, Self: n.self,
 		Join: n.config.Join,
 	})
 	n.clock = cluster.NewClock(cluster.ClockConfig{
@@ -165,7 +166,7 @@ func (n *Node) assembleChanges() {
 		Stores: n.stores, Versions: n.versions,
 	})
 	n.trust = trust.New(trust.Config{
-		Address: n.address, Cluster: n.cluster, ClusterID: n.clusterID, Dir: n.dir, Endpoint: n.endpoint,
+		Address: n.Address, Cluster: n.cluster, ClusterID: n.clusterID, Dir: n.dir, Endpoint: n.endpoint,
 		Engine: n.engine, Keyring: n.keyring, Log: n.log, Peers: n.peers, Replica: n.replica, Self: n.self,
 		Stores: n.stores, DialSocket: n.config.DialSocket, Join: n.config.Join,
 	})
@@ -173,7 +174,7 @@ func (n *Node) assembleChanges() {
 		Clock: n.clock, Cluster: n.cluster, Engine: n.engine, Log: n.log, Replica: n.replica, Self: n.self,
 	})
 	n.members = member.New(member.Config{
-		Address: n.address, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Endpoint: n.endpoint,
+		Address: n.Address, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Endpoint: n.endpoint,
 		Engine: n.engine, Log: n.log, Replica: n.replica, Secret: n.secret, Self: n.self, Stores: n.stores,
 		Trust: n.trust, Upgrader: n.upgrader, Databases: n.databases, Incidents: n.incidents, Name: n.config.Name,
 	})
@@ -194,7 +195,7 @@ func (n *Node) assembleService() {
 	})
 	n.incidentSender, n.witness = n.newIncidentSender(), newArchiveWitness(n)
 	n.report = report.New(report.Config{
-		Address: n.address, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Databases: n.databases,
+		Address: n.Address, Clock: n.clock, Cluster: n.cluster, ClusterID: n.clusterID, Databases: n.databases,
 		Disk: n.disk, Endpoint: n.endpoint, Journal: n.journal, Keyring: n.keyring, Life: n.life, Measured: n.measured,
 		Progress: n.progress, Replica: n.replica, Self: n.self, Sessions: n.sessions, Space: n.space, Tracer: n.tracer,
 		Stores: n.stores, Uploader: n.archive.Load, Verifier: n.verifier, Version: Version, Volume: n.volume, WAL: n.wal,
@@ -202,7 +203,7 @@ func (n *Node) assembleService() {
 		AcceptsGaps: n.witness.acceptsGaps,
 	})
 	n.admin = admin.New(admin.Config{
-		Access: n.access, Address: n.address, Clock: n.clock, Cluster: n.cluster, Databases: n.databases, Disk: n.disk,
+		Access: n.access, Address: n.Address, Clock: n.clock, Cluster: n.cluster, Databases: n.databases, Disk: n.disk,
 		Endpoint: n.endpoint, Healer: n.healer, Judge: n.judge, Keyring: n.keyring, Log: n.log, Measured: n.measured,
 		Members: n.members, Memory: n.memory, Peers: n.peers, Progress: n.progress, Replica: n.replica,
 		Report: n.report, Self: n.self, Sessions: n.sessions, Stores: n.stores, Trust: n.trust, Upgrader: n.upgrader,
@@ -226,6 +227,16 @@ func (n *Node) start() {
 		n.life.Go(func() { loop(n.life.Context()) })
 	}
 	n.life.Go(func() { n.watchFiles(n.life.Context()) })
+	if n.listensOnAll {
+		n.life.Go(func() { n.followAddress(n.life.Context()) })
+	}
+	if !n.secret.IsZero() {
+		watcher := join.Watcher{
+			Cluster: n.clusterID, Name: n.self.Name, Address: n.Address, Join: n.config.Join, Secret: n.secret,
+			DialSocket: n.config.DialSocket, Incidents: n.incidents, IsConnected: n.peers.IsConnected,
+		}
+		n.life.Go(func() { watcher.Run(n.life.Context()) })
+	}
 	n.startArchive()
 }
 

@@ -50,7 +50,7 @@ func impersonate(t *testing.T, dir string, victim *Node) *impostor {
 	}
 	t.Cleanup(func() { endpoint.Close() })
 	i := &impostor{t, id, endpoint, victim}
-	endpoint.SetPeers(map[raft.ID]string{victim.self.Node: victim.address})
+	endpoint.SetPeers(map[raft.ID]string{victim.self.Node: victim.Address()})
 	i.await("the connection", func() bool { return endpoint.Connected(victim.self.Node) && endpoint.Active() })
 	return i
 }
@@ -164,7 +164,7 @@ func TestRemovedNodeIsRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if answer, err := transport.Renew(t.Context(), first.address, i.id, wanted, transport.DialOptions{}); err != nil || !strings.Contains(answer.Error, "is not a member with this key") {
+	if answer, err := transport.Renew(t.Context(), first.Address(), i.id, wanted, transport.DialOptions{}); err != nil || !strings.Contains(answer.Error, "is not a member with this key") {
 		t.Errorf("renewing the certificate: %v, %v", answer, err)
 	}
 	i.attackCore(before.Term)
@@ -215,7 +215,7 @@ func pairOfNodes(t *testing.T, learner bool) (first *Node, second string) {
 	dir := t.TempDir()
 	second = filepath.Join(dir, "n2")
 	first = openUnitWith(t, Config{Data: filepath.Join(dir, "n1"), ElectionTimeout: time.Second})
-	other := openUnitWith(t, Config{Data: second, ElectionTimeout: time.Second, Learner: learner, Join: []string{first.address}, Token: "@" + first.JoinToken()})
+	other := openUnitWith(t, Config{Data: second, ElectionTimeout: time.Second, Learner: learner, Join: []string{first.Address()}, Token: "@" + first.JoinToken()})
 	wait := &impostor{T: t}
 	wait.await("the second node", func() bool {
 		c := first.replica.Status().Configuration
@@ -243,7 +243,7 @@ func TestBindingOfRelayedSession(t *testing.T) {
 	const steady = 2 * time.Second // a busy machine causes no election
 	leader := openUnitWith(t, Config{Data: dir, ElectionTimeout: steady})
 	member := openUnitWith(t, Config{Data: t.TempDir(), Name: "second", ElectionTimeout: steady,
-		Join: []string{leader.address}, Token: "@" + filepath.Join(dir, "join-token")})
+		Join: []string{leader.Address()}, Token: "@" + filepath.Join(dir, "join-token")})
 	if failed := member.progress.AwaitNewest(t.Context()); failed != nil {
 		t.Fatal(failed)
 	}

@@ -30,9 +30,9 @@ func (n *Node) Connector() *driver.Connector {
 // Spread. With a Token, the sessions have the rights of its user. Errors wrap [driver.ErrConfig].
 func (n *Node) ConnectorWith(config driver.Config) (*driver.Connector, error) {
 	config.AwaitStart = n.AwaitStart
-	return driver.NewLocalConnector(n.address, config, func() (driver.Stream, error) {
+	return driver.NewLocalConnector(n.Address(), config, func() (driver.Stream, error) {
 		who := identity.Principal{Name: localClient, Role: identity.RoleAdmin}
-		return n.sessions.OpenLocal(session.Local{Principal: who, Remote: n.address})
+		return n.sessions.OpenLocal(session.Local{Principal: who, Remote: n.Address()})
 	})
 }
 
@@ -40,7 +40,7 @@ func (n *Node) ConnectorWith(config driver.Config) (*driver.Connector, error) {
 // Its sessions have the rights of the user of config.Token, and none without a token. The limits of this node for users
 // and for failed logins apply to them. remote is the address of the client. ConnectorWith describes the rest.
 func (n *Node) ClientConnector(remote net.Addr, config driver.Config) (*driver.Connector, error) {
-	return driver.NewLocalConnector(n.address, config, func() (driver.Stream, error) {
+	return driver.NewLocalConnector(n.Address(), config, func() (driver.Stream, error) {
 		guest := n.endpoint.Guest(remote)
 		return n.sessions.OpenLocal(session.Local{Limits: guest, Remote: remote.String(), Reserve: guest.HoldFrame, Leave: guest.Leave})
 	})

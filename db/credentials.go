@@ -33,7 +33,7 @@ func (n *Node) JoinToken() string {
 	known, ok := n.engine.Token(token.ID())
 	founding := n.engine.Cluster() == identity.Cluster{} // the entry that creates the token is not applied yet
 	if founding || ok && known.Ended(n.clock.TokenTime()) == nil {
-		return path
+		return filepath.Join(n.config.dataAsGiven, datadir.JoinToken)
 	}
 	return ""
 }

@@ -6,6 +6,7 @@
 //		Join:       []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"}, // the machines of all instances
 //		JoinSecret: os.Getenv("JOIN_SECRET"),
 //		Init:       true,
+//		InitNodes:  3,
 //		Logger:     slog.Default(),
 //	})
 //	if err != nil {

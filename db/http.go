@@ -4,14 +4,23 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/netip"
 
+	"github.com/rsqld/rsqld/db/internal/node/address"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/raft"
 )
 
 // HTTPListener returns a listener for the connections of HTTP clients to the node's address, where the node itself serves
 // the sessions of its protocol. The previous listener does not accept connections anymore.
-func (n *Node) HTTPListener() net.Listener { return n.endpoint.Others() }
+//
+// Without Config.Listen, it accepts connections without TLS only on loopback and on the address that reaches the peers.
+func (n *Node) HTTPListener() net.Listener {
+	if !n.listensOnAll {
+		return n.endpoint.Others()
+	}
+	return address.LimitPlaintext(n.endpoint.Others(), func() netip.Addr { return n.place.Load().IP })
+}
 
 // SetHTTPAddress sets the URL at which other members reach the HTTP server of this node, without a path.
 func (n *Node) SetHTTPAddress(url string) { n.report.SetHTTPAddress(url) }

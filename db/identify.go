@@ -1,15 +1,16 @@
 package db
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
+	"sync"
 
-	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
+	"github.com/rsqld/rsqld/db/internal/node/address"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/internal/node/join"
 	"github.com/rsqld/rsqld/db/internal/node/trust"
@@ -36,17 +37,10 @@ func (n *Node) identify(ctx context.Context, conn *sockets, known bool) (err err
 	if known {
 		n.self, err = offline.FinishRecovery(n.dir, n.self, n.config.LogFiles)
 	} else {
-		n.self, err = n.becomeMember(ctx, conn.packets)
+		err = n.becomeMember(ctx, conn)
 	}
 	if err != nil {
 		return err
-	}
-	if n.self.Address != n.address && !conn.makeshift { // clients on this machine compare it with the one that they want
-		n.self.Address = n.address
-		if err := n.dir.Commit(n.self); err != nil { // the disk may be full
-			n.log.Warn("the new address of the node was not stored",
-				"node", n.self.Node, "address", n.address, "err", err)
-		}
 	}
 	if n.clusterID, err = n.self.ClusterID(); err != nil {
 		return err
@@ -57,6 +51,15 @@ func (n *Node) identify(ctx context.Context, conn *sockets, known bool) (err err
 		CertificateLifetime: n.config.CertificateLifetime,
 	})
 	return n.keyring.Load()
+}
+
+// resume continues the start of a known node when its database is open, which tells where its peers are.
+func (n *Node) resume(ctx context.Context, conn *sockets) error {
+	if err := n.listenAsMember(ctx, conn); err != nil {
+		return err
+	}
+	n.adoptName()
+	return n.checkSoleNode()
 }
 
 // adoptName makes Config.Name the name of a known node, unless another member has it. The node then publishes it.
@@ -76,7 +79,7 @@ func (n *Node) adoptName() {
 // a member of another cluster, which would never see the writes of this one. A token of that cluster proves the
 // mistake, unless it is a leftover from before a recovery, a restore or a new CA.
 func (n *Node) checkSoleNode() error {
-	isOther := func(address string) bool { return address != n.address }
+	isOther := func(entry string) bool { return entry != n.Address() }
 	if !slices.ContainsFunc(n.config.Join, isOther) || len(n.self.Members) > 1 || len(n.engine.State().Keys) > 1 {
 		return nil
 	}
@@ -96,19 +99,74 @@ func (n *Node) checkSoleNode() error {
 	return nil
 }
 
-// becomeMember fills an empty data directory by joining or founding a cluster.
-func (n *Node) becomeMember(ctx context.Context, conn net.PacketConn) (datadir.Node, error) {
-	if err := n.checkReachable(); err != nil {
-		return datadir.Node{}, err
+// becomeMember fills an empty data directory by joining or founding a cluster. It first opens the sockets, so that
+// their errors have no side effects.
+func (n *Node) becomeMember(ctx context.Context, conn *sockets) error {
+	if n.config.choosesAddress() && len(n.config.Join) > 0 {
+		for {
+			if err := n.joinFromOwnPlace(ctx, conn); !errors.Is(err, errMoved) {
+				return err
+			}
+		}
 	}
+	if err := n.listenOn(conn, cmp.Or(n.config.Listen, DefaultListen)); err != nil {
+		return err
+	}
+	if err := n.checkReachable(ctx); err != nil {
+		return err
+	}
+	return n.runJoiner(ctx, conn)
+}
+
+var errMoved = errors.New("the node has another address")
+
+// joinFromOwnPlace joins at the address that the node finds itself. It returns errMoved if that changes while the node
+// waits, for example because its name appears in DNS.
+func (n *Node) joinFromOwnPlace(ctx context.Context, conn *sockets) error {
+	rule := n.addressRule()
+	place, err := rule.AwaitNew(ctx, n.log)
+	if err != nil {
+		return err
+	}
+	hasSystemPort := address.Port(place.Address) == "0"
+	if err = n.listenAt(conn, place); err != nil && rule.MayYieldPort(place) {
+		hasSystemPort, err = true, n.listenAt(conn, place.OnPort("0"))
+	}
+	if err != nil {
+		return err
+	}
+	joining, stop := context.WithCancelCause(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		if rule.AwaitMove(joining, place) {
+			stop(errMoved)
+		}
+	})
+	err = n.runJoiner(joining, conn)
+	stop(nil)
+	watching.Wait()
+	switch {
+	case err != nil && errors.Is(context.Cause(joining), errMoved):
+		return errMoved
+	case err == nil && hasSystemPort:
+		return n.moveToSparePort(ctx, conn)
+	}
+	return err
+}
+
+func (n *Node) runJoiner(ctx context.Context, conn *sockets) error {
 	joiner := join.New(join.Config{
-		Address: n.address, CreateLog: n.createLog, Dir: n.dir, Log: n.log, Secret: n.secret, Versions: n.versions,
+		Address: n.Address(), CreateLog: n.createLog, Dir: n.dir, Log: n.log, Secret: n.secret, Versions: n.versions,
 		CertificateLifetime: n.config.CertificateLifetime, Clock: n.config.Clock, DefaultName: n.config.DefaultName,
-		DialSocket: n.config.DialSocket, Join: n.config.Join, JoinSecret: n.config.JoinSecret,
+		DialSocket: n.config.DialSocket, Join: n.config.joinList(), JoinSecret: n.config.JoinSecret,
 		Learner: n.config.Learner, Limits: n.config.Limits, Name: n.config.Name, Settings: n.config.Settings,
 		Token: n.config.Token, TokenWait: n.config.TokenWait, Init: n.config.Init,
 	})
-	return joiner.Run(ctx, conn)
+	self, err := joiner.Run(ctx, conn.packets)
+	if err == nil {
+		n.self = self
+	}
+	return err
 }
 
 // createLog creates the log of a new node. first is its first record, or nil.

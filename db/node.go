@@ -14,6 +14,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/descriptors"
 	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/node/access"
+	"github.com/rsqld/rsqld/db/internal/node/address"
 	"github.com/rsqld/rsqld/db/internal/node/admin"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/disk"
@@ -47,8 +48,10 @@ type Node struct {
 	self      datadir.Node
 	clusterID identity.Cluster
 	versions  cluster.Versions
-	address   string          // the address that peers and clients connect to
 	secret    identity.Secret // zero if the node was started without one
+
+	place        atomic.Pointer[address.Place] // where peers and clients connect to
+	listensOnAll bool                          // by its own choice, so that its place follows the network
 
 	databases *engine.Set
 	engine    *engine.Engine // of the database default, which also describes the cluster
@@ -161,10 +164,7 @@ func (n *Node) openParts(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, n.config.closeSockets())
 	}
-	conn, err := n.listen(ctx)
-	if err != nil {
-		return err
-	}
+	conn := newSockets(&n.config)
 	if err := n.identify(ctx, conn, known); err != nil {
 		return errors.Join(err, conn.Close())
 	}
@@ -173,17 +173,17 @@ func (n *Node) openParts(ctx context.Context) error {
 		return errors.Join(err, conn.Close())
 	}
 	if known {
-		n.adoptName()
-		if err := n.checkSoleNode(); err != nil {
+		if err := n.resume(ctx, conn); err != nil {
 			return errors.Join(err, log.Close(), conn.Close())
 		}
 	}
+	n.finishListening(ctx, conn)
 	if err := n.connect(conn, log, recovered); err != nil {
 		return err
 	}
 	n.assemble()
 	n.start()
-	n.log.Info("node is up", "node", n.self.Node, "name", n.self.Name, "cluster", n.self.Cluster, "address", n.address)
+	n.log.Info("node is up", "node", n.self.Node, "name", n.self.Name, "cluster", n.self.Cluster, "address", n.Address())
 	return nil
 }
 
@@ -192,9 +192,6 @@ func (n *Node) ID() raft.ID { return n.self.Node }
 
 // Name returns the node's name.
 func (n *Node) Name() string { return n.self.Name }
-
-// Address returns the advertised address, HOST:PORT.
-func (n *Node) Address() string { return n.address }
 
 // Cluster returns the cluster's ID.
 func (n *Node) Cluster() [16]byte { return n.clusterID }

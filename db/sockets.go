@@ -1,94 +1,101 @@
 package db
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
+	"syscall"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/internal/node/address"
 	"github.com/rsqld/rsqld/transport"
 )
 
 // sockets are the UDP socket of a node and the listeners for its clients.
 type sockets struct {
 	packets net.PacketConn
-	clients []net.Listener
-	// makeshift is set if the network address of the node was not available. The next start tries it again.
-	makeshift bool
+	tcp     net.Listener // has the address of packets; nil if the program has provided that socket
+	others  []net.Listener
 }
 
-func (s *sockets) Close() error {
-	errs := []error{s.packets.Close()}
-	for _, l := range s.clients {
-		errs = append(errs, l.Close())
+// newSockets takes over the sockets that the program has provided.
+func newSockets(c *Config) *sockets {
+	s := &sockets{packets: c.PacketConn}
+	if c.Listener != nil {
+		s.others = append(s.others, c.Listener)
 	}
-	return errors.Join(errs...)
+	return s
 }
 
-// listen opens the node's sockets before the node creates or requests anything, so that an error of a socket has no side
-// effects.
-func (n *Node) listen(ctx context.Context) (*sockets, error) {
-	s := &sockets{packets: n.config.PacketConn}
-	if n.config.Listener != nil {
-		s.clients = append(s.clients, n.config.Listener)
+// bind closes the UDP socket and its TCP listener, and opens them at an address.
+func (s *sockets) bind(listen string) (err error) {
+	if s.tcp != nil {
+		err = errors.Join(s.packets.Close(), s.tcp.Close())
+		s.packets, s.tcp = nil, nil
 	}
-	n.address = n.config.Advertise
-	if s.packets == nil {
-		if err := n.openSockets(ctx, s); err != nil {
-			return nil, err
-		}
-		if local := n.listenLocal(); local != nil {
-			s.clients = append(s.clients, local)
-		}
+	if err == nil {
+		s.packets, s.tcp, err = transport.OpenSockets(listen)
 	}
-	n.address = cmp.Or(n.address, s.packets.LocalAddr().String())
-	return s, nil
-}
-
-// openSockets listens on the first of the listenAddresses that is available.
-func (n *Node) openSockets(ctx context.Context, s *sockets) error {
-	addresses, err := n.listenAddresses(ctx)
-	if err != nil {
-		return err
-	}
-	var first error
-	for _, address := range addresses {
-		packets, clients, err := transport.OpenSockets(address)
-		if err != nil {
-			first = cmp.Or(first, err)
-			continue
-		}
-		s.packets, s.clients = packets, append(s.clients, clients)
-		if isLoopback(address) && !isLoopback(addresses[0]) {
-			s.makeshift = true
-			n.log.Warn("only this machine can reach the node: choose its address with --listen", "err", first)
-		}
-		if n.config.Listen == "" && !isLoopback(address) {
-			n.address = cmp.Or(n.address, address) // it may be a name
-			n.listenForCommands(s)
-		}
+	switch {
+	case err == nil:
 		return nil
-	}
-	if errors.As(first, new(*net.DNSError)) {
+	case errors.As(err, new(*net.DNSError)):
 		return fmt.Errorf("%w; DNS does not resolve the name in --listen: give an IP address there, "+
-			"and the name in --advertise", first)
+			"and the name in --advertise", err)
+	case errors.Is(err, syscall.EADDRNOTAVAIL):
+		return fmt.Errorf("%w; this machine does not have that address: choose another --listen", err)
 	}
-	return fmt.Errorf("%w; choose another --listen, or stop the process that uses it", first)
+	return fmt.Errorf("%w; choose another --listen, or stop the process that uses it", err)
 }
 
-// listenForCommands lets clients on this machine find a node without Config.Listen at their default address.
-func (n *Node) listenForCommands(s *sockets) {
-	l, err := net.Listen("tcp", DefaultListen)
-	if err != nil {
-		n.log.Info("clients on this machine must name the address of the node", "address", n.address, "err", err)
-		return
+// listeners returns all listeners. The last one gives the HTTPListener its address.
+func (s *sockets) listeners() []net.Listener {
+	if s.tcp == nil {
+		return s.others
 	}
-	s.clients = slices.Insert(s.clients, 0, l) // the last one gives the HTTPListener its address
+	return append(slices.Clone(s.others), s.tcp)
+}
+
+func (s *sockets) Close() (err error) {
+	if s.packets != nil {
+		err = s.packets.Close()
+	}
+	for _, l := range s.listeners() {
+		err = errors.Join(err, l.Close())
+	}
+	return err
+}
+
+// finishListening stores the address of the node, and adds the listeners for clients on this machine.
+func (n *Node) finishListening(ctx context.Context, s *sockets) {
+	bound := s.packets.LocalAddr().String()
+	n.listensOnAll = n.config.choosesAddress() && unspecified(bound)
+	isSettled := !n.listensOnAll || n.config.Advertise != "" || address.Port(bound) != address.Port(n.self.Address)
+	if isSettled && n.self.Address != n.Address() { // otherwise followAddress stores it
+		n.self.Address = n.Address()
+		n.storeAddress()
+	}
+	if n.config.choosesAddress() && !address.IsNetwork(bound) && address.IsNetwork(n.Address()) {
+		n.log.Warn("only this machine can reach the node, because it has no peers: for others, add --listen 0.0.0.0",
+			"listen", bound, "advertise", n.Address())
+	}
+	if n.servesDefaultAddress(ctx) {
+		if l, err := net.Listen("tcp", DefaultListen); err == nil {
+			s.others = append(s.others, l)
+		} else {
+			n.log.Info("clients on this machine must name the address of the node", "address", n.Address(), "err", err)
+		}
+	}
+	if n.config.PacketConn == nil {
+		if l := n.listenLocal(); l != nil {
+			s.others = append(s.others, l)
+		}
+	}
 }
 
 // maxSocketPath is the maximum length of the path of a Unix socket (unix(7)).
@@ -98,6 +105,9 @@ const maxSocketPath = 107
 // beside it. It replaces the socket of a process that was killed. Without it, clients on this machine use TCP.
 func (n *Node) listenLocal() net.Listener {
 	path := n.dir.File(driver.SocketFile)
+	if len(path) > maxSocketPath { // the working directory may be long
+		path = filepath.Join(n.config.dataAsGiven, driver.SocketFile)
+	}
 	var l net.Listener
 	err := os.Remove(path) // the lock of the directory proves that no other process uses it
 	if err == nil || errors.Is(err, fs.ErrNotExist) {

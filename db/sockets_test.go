@@ -99,3 +99,16 @@ func TestBusyTCPPort(t *testing.T) {
 		}
 	}
 }
+
+// A node keeps its relative data directory when the program changes its working directory.
+func TestChangedWorkingDirectory(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	n := openNode(t, "data")
+	t.Chdir(t.TempDir())
+	noError(t, n.CreateDatabase(t.Context(), "shop"))
+	expect(t, open(t, n, filepath.Join(dir, "data")), driver.Request{SQL: "select 1"}, "[[1]]")
+	if entries, err := os.ReadDir("."); err != nil || len(entries) > 0 {
+		t.Errorf("the new working directory contains %v, %v", entries, err)
+	}
+}

@@ -273,6 +273,10 @@ func (e *Endpoint) serverTLS() *tls.Config {
 				h.shown = shown
 			}
 			for _, protocol := range hello.SupportedProtos {
+				if e.config.OnlyJoins && protocol == identity.ProtocolPeer {
+					e.logRefusal(hello.Context(), errNoMember)
+					return shown.servers[identity.ProtocolJoin], nil // which ends in alertNoProtocol
+				}
 				if config, known := shown.servers[protocol]; known {
 					return e.loggingRefusals(hello.Context(), config), nil
 				}

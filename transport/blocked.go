@@ -58,7 +58,7 @@ func explainSilence(ctx context.Context, address string, dial func() error) erro
 	check := time.AfterFunc(tcpCheckDelay, func() { answered <- answersTCP(ctx, address) })
 	err := dial()
 	// A firewall that rejects packets causes an error of the socket.
-	silent := errors.Is(err, ErrUnreachable) || errors.As(err, new(*net.OpError))
+	silent := errors.Is(err, ErrUnreachable) && !errors.Is(err, errNoMember) || errors.As(err, new(*net.OpError))
 	if check.Stop() {
 		answered <- silent && answersTCP(ctx, address)
 	}

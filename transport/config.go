@@ -34,6 +34,8 @@ type Config struct {
 	Listen    string
 	// KeepConn prevents the Endpoint from closing Conn.
 	KeepConn bool
+	// OnlyJoins is set for a node that is no member yet. It turns peers away before they see its Identity.
+	OnlyJoins bool
 
 	Identity *identity.Identity
 	// Executions are the execution versions that this program contains, and Execution returns the one in use, or 0. A peer

@@ -180,7 +180,7 @@ func (e *Endpoint) Addr() net.Addr { return e.conn.LocalAddr() }
 
 // refuse counts and logs a refused connection.
 func (e *Endpoint) refuse(remote net.Addr, err error) {
-	if e.ctx.Err() != nil {
+	if e.ctx.Err() != nil || errors.Is(err, errNoMember) {
 		return
 	}
 	e.counters.refused.Add(1)

@@ -117,6 +117,8 @@ func explainClose(err *quic.ApplicationError) error {
 func explainTransport(err *quic.TransportError) error {
 	alert, isAlert := alertOf(err)
 	switch {
+	case isAlert && err.Remote && alert == alertNoProtocol:
+		return errNoMember
 	case isAlert && err.Remote:
 		return sqlconn.RefusedBy(alert)
 	case isAlert:
@@ -144,6 +146,12 @@ func innermost(err *quic.TransportError) error {
 	}
 	return err
 }
+
+// alertNoProtocol is the TLS alert no_application_protocol, with which a node with Config.OnlyJoins answers a peer.
+const alertNoProtocol tls.AlertError = 120
+
+// errNoMember is expected for a moment after each admission, because the leader dials the new node at once.
+var errNoMember = fmt.Errorf("%w: the process there is not a member yet", ErrUnreachable)
 
 // errDuplicate means that a connection was closed because the two nodes have another one.
 var errDuplicate = fmt.Errorf("%w: the two nodes have another one", ErrLost)

@@ -36,14 +36,20 @@ type Object struct {
 	Size int64
 }
 
-// Directory returns a Store whose objects are files.
-func Directory(path string) Store { return directory{filepath.Clean(path)} }
+// Directory returns a Store whose objects are files. A relative path does not follow changes of the working directory.
+func Directory(path string) Store {
+	d := directory{root: filepath.Clean(path), given: filepath.Clean(path)}
+	if root, err := filepath.Abs(path); err == nil { // otherwise each operation reports what is wrong
+		d.root = root
+	}
+	return d
+}
 
-type directory struct{ root string }
+type directory struct{ root, given string }
 
 // String returns the address of the store.
 func (d directory) String() string {
-	return (&url.URL{Scheme: "file", Path: filepath.ToSlash(d.root)}).String()
+	return (&url.URL{Scheme: "file", Path: filepath.ToSlash(d.given)}).String()
 }
 
 // partial begins the names of incomplete files.

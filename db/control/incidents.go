@@ -9,7 +9,7 @@ import (
 type Incident struct {
 	ID string `json:"id"`
 	// Kind is replaced_disk, abandoned_writes, restarted_archive, archive_gap, healing, wrong_results,
-	// undecided_dispute or unknown_database. Later releases may add others.
+	// undecided_dispute, unknown_database or other_cluster. Later releases may add others.
 	Kind string    `json:"kind"`
 	Time time.Time `json:"time"`
 	// Node is the name of the member that it concerns, or empty for the whole cluster.

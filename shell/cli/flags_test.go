@@ -126,7 +126,7 @@ func TestMistakes(t *testing.T) {
 		"help strat":                      "rsqld help: unknown command \"strat\"; did you mean start?\n",
 		"promote":                         "rsqld promote: no node given; usage: rsqld promote ID|NAME; rsqld nodes lists them\n",
 		"remove":                          "no node given",
-		"init":                            "usage: rsqld init HOST:PORT",
+		"init":                            "usage: rsqld init HOST[:PORT]",
 		"init a:1":                        "no join secret",
 		"nodes x":                         "unexpected argument \"x\"",
 		"--set x":                         "rsqld: --set \"x\" is not of the form KEY=VALUE\n",

@@ -18,13 +18,13 @@ const initTimeout = 20 * time.Second
 
 func initCommand() command {
 	return command{
-		name: "init", args: "HOST:PORT", most: 1, summary: "create the cluster of the nodes that were started with --join and --join-secret, once",
+		name: "init", args: "HOST[:PORT]", most: 1, summary: "create the cluster of the nodes that were started with --join and --join-secret, once",
 		define: func(flags *pflag.FlagSet) action {
 			secret := flags.String("join-secret", "", "`SECRET` of the nodes, or @FILE to read it from a file")
 			return func(ctx context.Context, e *Environment, args []string) error {
 				switch {
 				case len(args) == 0:
-					return usageError("no node given; usage: rsqld init HOST:PORT, with the address of one of the nodes")
+					return usageError("no node given; usage: rsqld init HOST[:PORT], with the address of one of the nodes")
 				case *secret == "":
 					return usageError("no join secret: use --join-secret @FILE or RSQLD_JOIN_SECRET, with the secret of the nodes")
 				}

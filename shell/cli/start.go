@@ -75,9 +75,10 @@ func startCommand() command {
 			config := db.Config{TokenWait: tokenWait}
 			var o startOptions
 			flags.StringVar(&config.Data, "data", defaultData, "data directory of the node, `DIR`")
-			flags.StringVar(&config.Listen, "listen", "", "address to listen on, `HOST[:PORT]` (default: the address "+
-				"of the last start, or the one that reaches --join, or "+db.DefaultListen+")")
-			flags.StringVar(&config.Advertise, "advertise", "", "address that peers and clients connect to, `HOST[:PORT]` (default: the one of --listen)")
+			flags.StringVar(&config.Listen, "listen", "", "address to listen on, `HOST[:PORT]` (default: all addresses "+
+				"if a peer is on another machine, otherwise "+db.DefaultListen+")")
+			flags.StringVar(&config.Advertise, "advertise", "", "address that peers and clients connect to, `HOST[:PORT]` "+
+				"(default: the one of --listen, the own entry of --join, or the address that reaches the peers)")
 			flags.StringSliceVar(&config.Join, "join", nil, "members of the cluster to join, or new addresses of members if all addresses have changed, `HOST[:PORT],...`")
 			flags.SetNormalizeFunc(joinTokenAlias)
 			flags.StringVar(&config.Token, "join-token", "", "join `TOKEN`, or @FILE to read it from a file; --token is the same")

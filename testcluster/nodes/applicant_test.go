@@ -217,4 +217,7 @@ func TestConfigInit(t *testing.T) {
 			t.Errorf("node %s has another cluster", n.Name())
 		}
 	}
+	if n := a.log.count("another cluster"); n > 0 {
+		t.Errorf("%d lines of the log speak of another cluster", n)
+	}
 }

@@ -49,6 +49,16 @@ var healthCauses = map[string]healthCause{
 	"copied address": {says: says{"shared_address": "n3: has the same address as n2"}, harm: func(c *patient) {
 		c.restartWith(3, func(config *db.Config) { config.Advertise = c.Node(2).Address() })
 	}},
+	"second founder": {says: says{"other_cluster": "n1: has found another cluster"}, harm: func(c *patient) {
+		other := c.Node(3).Address()
+		c.restartWith(1, func(config *db.Config) { config.JoinSecret, config.Join = joinSecret, []string{other} })
+		c.Node(3).Stop()
+		noError(c, os.RemoveAll(c.Node(3).Dir()))
+		c.Node(3).Configure(func(config *db.Config) {
+			config.Token, config.JoinSecret, config.Join, config.Init = "", joinSecret, []string{other}, true
+		})
+		c.Node(3).Start()
+	}},
 	"full disk": {nodes: 1, says: says{"disk": "n1: disk full"}, harm: func(c *patient) {
 		c.restartWith(1, func(config *db.Config) { config.DiskReserve = 1 << 40 })
 	}},

@@ -48,6 +48,7 @@
 // These keep the cluster together:
 //
 //	cluster    the members, the leader, questions to peers, clocks, the age of the data
+//	address    where a node listens, and which address it advertises
 //	join       the side of a new node in a join, and the founding of a cluster
 //	member     admission of nodes, changes of the voters, and preferred leaders
 //	trust      certificates, keys and the rotation of the CA

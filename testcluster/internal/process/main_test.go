@@ -14,6 +14,9 @@ func TestMain(m *testing.M) {
 		os.Exit(runConfigured(os.Args[2], os.Args[4:]))
 	}
 	flag.Parse()
+	if flag.Arg(0) == nameServerCommand {
+		panic(runNameServer(flag.Arg(1), flag.Arg(2), *seed))
+	}
 	if !soaking {
 		// Other load on the machine must cause no election. The variable also reaches the nodes that scripts start.
 		if err := os.Setenv("RSQLD_ELECTION_TIMEOUT", "2s"); err != nil {

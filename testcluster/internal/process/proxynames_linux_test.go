@@ -9,12 +9,8 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
-
-	"golang.org/x/net/dns/dnsmessage"
 
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
@@ -52,55 +48,21 @@ func TestProxiesFollowNames(t *testing.T) {
 // nameServer is a DNS server for one name, which exists as soon as it has an address.
 type nameServer struct {
 	conn    net.PacketConn
-	name    string
 	address atomic.Pointer[netip.Addr]
 }
 
 func newNameServer(t *testing.T, name string) *nameServer {
 	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
 	harness.Must(t, err)
-	s := &nameServer{conn: conn, name: name}
-	var serving sync.WaitGroup
-	serving.Go(func() {
-		var err error
-		for err == nil {
-			err = s.answer()
-		}
-		if !errors.Is(err, net.ErrClosed) {
-			t.Errorf("the name server: %v", err)
-		}
-	})
-	t.Cleanup(func() {
-		harness.Must(t, conn.Close())
-		serving.Wait()
-	})
+	s, served := &nameServer{conn: conn}, make(chan error)
+	go func() {
+		served <- serveNames(conn, func(asked string, _ netip.Addr) ([]netip.Addr, error) {
+			if address := s.address.Load(); address != nil && asked == name {
+				return []netip.Addr{*address}, nil
+			}
+			return nil, nil
+		})
+	}()
+	t.Cleanup(func() { harness.Must(t, errors.Join(conn.Close(), <-served)) })
 	return s
-}
-
-// answer answers one query.
-func (s *nameServer) answer() error {
-	packet := make([]byte, 1500)
-	n, client, err := s.conn.ReadFrom(packet)
-	if err != nil {
-		return err
-	}
-	var m dnsmessage.Message
-	if err := m.Unpack(packet[:n]); err != nil {
-		return err
-	}
-	m.Response, m.Additionals = true, nil
-	switch question, address := m.Questions[0], s.address.Load(); {
-	case address == nil || !strings.EqualFold(question.Name.String(), s.name):
-		m.RCode = dnsmessage.RCodeNameError
-	case question.Type == dnsmessage.TypeA:
-		m.Answers = []dnsmessage.Resource{{
-			Header: dnsmessage.ResourceHeader{Name: question.Name, Class: question.Class, TTL: 1},
-			Body:   &dnsmessage.AResource{A: address.As4()},
-		}}
-	}
-	if packet, err = m.Pack(); err != nil {
-		return err
-	}
-	_, err = s.conn.WriteTo(packet, client)
-	return err
 }

@@ -7,5 +7,6 @@ package verify
 type reason struct{ pkg, names, why string }
 
 var reasons = []reason{
+	{"transport", "Config.OnlyJoins", "a node that waits for its cluster must not look like a member of another one"},
 	{"transport/identity", "Authority.NewRenewingCredential", "a shell outlasts the certificate of a key holder"},
 }

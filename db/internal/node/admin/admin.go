@@ -35,7 +35,7 @@ import (
 // Config contains what an Admin depends on.
 type Config struct {
 	Access     *access.Checker
-	Address    string
+	Address    func() string
 	Clock      *cluster.Clock
 	Cluster    *cluster.Cluster
 	Disk       *disk.Monitor
@@ -72,7 +72,7 @@ type Config struct {
 // Admin executes the control verbs of a node.
 type Admin struct {
 	access     *access.Checker
-	address    string
+	address    func() string
 	clock      *cluster.Clock
 	cluster    *cluster.Cluster
 	disk       *disk.Monitor

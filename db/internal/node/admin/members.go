@@ -128,7 +128,7 @@ func (c *caller) addressHints(_ context.Context, _ raft.Term, args []string) (*s
 		return nil, fault.Protocol("%v", err)
 	}
 	ad.peers.ReceiveHint(cluster.AddressHint{ID: c.session.Peer, Address: args[0]})
-	hints := []cluster.AddressHint{{ID: ad.self.Node, Address: ad.address}}
+	hints := []cluster.AddressHint{{ID: ad.self.Node, Address: ad.address()}}
 	for _, m := range ad.cluster.Members() {
 		if m.ID != ad.self.Node && m.ID != c.session.Peer && ad.endpoint.Connected(m.ID) {
 			hints = append(hints, cluster.AddressHint{ID: m.ID, Address: ad.peers.AddressOf(m)})

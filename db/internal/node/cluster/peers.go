@@ -2,11 +2,16 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"net/netip"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/internal/node/address"
 	"github.com/rsqld/rsqld/db/internal/node/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
@@ -15,7 +20,7 @@ import (
 
 // PeersConfig contains what a Peers depends on.
 type PeersConfig struct {
-	Address  string
+	Address  func() string
 	Cluster  *Cluster
 	Endpoint *transport.Endpoint
 	Log      *slog.Logger
@@ -28,7 +33,7 @@ type PeersConfig struct {
 
 // Peers tells the transport where the other members are, and searches for those that it cannot reach.
 type Peers struct {
-	address  string
+	address  func() string
 	cluster  *Cluster
 	endpoint *transport.Endpoint
 	log      *slog.Logger
@@ -126,12 +131,21 @@ func (ps *Peers) AddressOf(m Member) string { return ps.hints.address(m.ID, m.Ad
 
 // Seek searches for unreachable members until the node closes.
 func (ps *Peers) Seek(ctx context.Context) {
-	found := make([]raft.ID, len(ps.join)) // the nodes at the addresses of --join
+	var seeking sync.WaitGroup
+	defer seeking.Wait()
+	isSeeking := make([]atomic.Bool, len(ps.join)) // a slow name must not delay the others
 	rest := seekInterval
 	for {
 		leader, _, _ := ps.replica.Leader()
 		if leader == 0 {
-			ps.seekHints(ctx, found)
+			for i, entry := range ps.join {
+				if !isSeeking[i].Swap(true) {
+					seeking.Go(func() {
+						defer isSeeking[i].Store(false)
+						ps.seekAt(ctx, entry)
+					})
+				}
+			}
 			rest = seekInterval
 		}
 		if connected, missing := ps.census(); missing {
@@ -146,24 +160,30 @@ func (ps *Peers) Seek(ctx context.Context) {
 	}
 }
 
-// seekHints connects to the addresses of --join that are not connected, in parallel, and stores the IDs of their nodes
-// in found.
-func (ps *Peers) seekHints(ctx context.Context, found []raft.ID) {
+// seekAt connects to the members at all addresses of an entry of --join.
+func (ps *Peers) seekAt(ctx context.Context, entry string) {
+	if entry == ps.address() || ps.IsConnected(entry) {
+		return
+	}
+	all, err := address.Resolve(ctx, address.System{}, entry)
 	ctx, cancel := context.WithTimeout(ctx, ps.cluster.AnswerTimeout(seekTimeout))
 	defer cancel()
-	var seeking sync.WaitGroup
-	for i, hint := range ps.join {
-		if hint == ps.address || found[i] != 0 && ps.endpoint.Connected(found[i]) {
-			continue
+	errs := task.InParallel(all, func(at netip.AddrPort) (err error) {
+		if to := at.String(); to != ps.address() && !ps.IsConnected(to) {
+			_, err = ps.endpoint.Seek(ctx, to)
 		}
-		seeking.Go(func() {
-			var err error
-			if found[i], err = ps.endpoint.Seek(ctx, hint); err != nil {
-				ps.log.Debug("found no member at an address of --join", "node", ps.self.Node, "address", hint, "err", err)
-			}
-		})
+		return err
+	})
+	if err := errors.Join(append(errs, err)...); err != nil {
+		ps.log.Debug("found no member at an address of --join", "node", ps.self.Node, "address", entry, "err", err)
 	}
-	seeking.Wait()
+}
+
+// IsConnected reports whether an address is that of a connected member.
+func (ps *Peers) IsConnected(at string) bool {
+	return slices.ContainsFunc(ps.cluster.Members(), func(m Member) bool {
+		return ps.endpoint.Connected(m.ID) && ps.AddressOf(m) == at
+	})
 }
 
 // census returns the members that are connected, and whether another one is missing.
@@ -193,7 +213,7 @@ func (ps *Peers) exchangeHints(ctx context.Context, connected []raft.ID) {
 	var asking sync.WaitGroup
 	for _, id := range connected {
 		asking.Go(func() {
-			hints, failed := Query[AddressHint](ctx, ps.cluster, id, "address-hints", ps.address)
+			hints, failed := Query[AddressHint](ctx, ps.cluster, id, "address-hints", ps.address())
 			if failed != nil {
 				return // the next round repeats the request
 			}

@@ -20,6 +20,7 @@ var (
 	UndecidedDispute = Kind{name: "undecided_dispute", check: survey.Disputed, mayLoseData: true}
 	UnknownDatabase  = Kind{name: "unknown_database", check: survey.LostWrites, mayLoseData: true}
 	AbandonedWrites  = Kind{name: "abandoned_writes", check: survey.LostWrites, mayLoseData: true}
+	OtherCluster     = Kind{name: "other_cluster", check: survey.OtherCluster, mayLoseData: true}
 	RestartedArchive = Kind{name: "restarted_archive", check: survey.ArchiveGap, mayLoseData: true}
 	ArchiveGap       = Kind{name: "archive_gap", check: survey.ArchiveGap, mayLoseData: true}
 )

@@ -7,7 +7,7 @@
 //
 // If a connected member has the address of a joining node, the new node waits. If a member has its name, a default name
 // gets a number, and a name from --name is refused. A member uses the addresses of --join only to find the others while
-// it knows no leader.
+// it knows no leader, and to look for another cluster ([Watcher]).
 //
 // # Protocol
 //
@@ -34,7 +34,8 @@
 // process instead of a cluster. rsqld init sends it a request with the purpose INIT. The node marks itself as
 // founding, then asks all addresses of --join (purpose QUERY), and creates the cluster only if each one answers that
 // it neither belongs to a cluster nor is founding one. Of two nodes that do this at the same time, at least one
-// learns of the other.
+// learns of the other. A query goes to every address of a name. It carries the address of its sender, and the answer
+// lists the recent senders, which are asked too. Earlier releases send neither, and ignore both.
 //
 // Members use the same protocol to renew their certificate (renew): after two thirds of its lifetime, after it has
 // expired, and after a replacement of the authority. The connection then has no client certificate. The member signs

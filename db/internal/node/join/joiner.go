@@ -16,6 +16,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/node/address"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/task"
 	"github.com/rsqld/rsqld/raft"
@@ -40,7 +41,7 @@ type Config struct {
 	DefaultName         string
 	DialSocket          func() (net.PacketConn, error)
 	Init                bool
-	Join                []string
+	Join                address.List
 	JoinSecret          string
 	Learner             bool
 	Limits              transport.Limits
@@ -64,7 +65,7 @@ type Joiner struct {
 	defaultName         string
 	dialSocket          func() (net.PacketConn, error)
 	init                bool
-	join                []string
+	join                address.List
 	joinSecret          string
 	learner             bool
 	limits              transport.Limits
@@ -92,8 +93,8 @@ func (j *Joiner) Run(ctx context.Context, conn net.PacketConn) (self datadir.Nod
 	switch {
 	case !j.secret.IsZero():
 		err = j.apply(ctx, conn)
-	case len(j.join) > 0:
-		err = j.joinCluster(ctx)
+	case len(j.join.Entries) > 0:
+		err = j.joinCluster(ctx, j.listedMembers)
 	default:
 		err = j.foundCluster(j.address)
 	}
@@ -108,7 +109,7 @@ const Version = 1
 
 // joinCluster makes the node a new member of the cluster at Config.Join. It tries the addresses in turn, and repeats them
 // while the cluster has no leader, until ctx ends.
-func (j *Joiner) joinCluster(ctx context.Context) error {
+func (j *Joiner) joinCluster(ctx context.Context, find memberFinder) error {
 	if err := awaitTokenFile(ctx, j.token, j.tokenWait, j.log); err != nil {
 		return err
 	}
@@ -123,13 +124,13 @@ func (j *Joiner) joinCluster(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	answer, err := j.requestJoin(ctx, token, request)
+	answer, err := j.requestJoin(ctx, find, token, request)
 	if err != nil {
 		if errors.Is(err, model.ErrMemberRemoved) {
 			// The node that was admitted with this key was removed. The next attempt creates a new key for a new node.
 			err = errors.Join(err, os.Remove(j.dir.File(datadir.JoiningKey)))
 		}
-		return fmt.Errorf("joining through %s: %w", strings.Join(j.join, ", "), err)
+		return fmt.Errorf("joining through %s: %w", strings.Join(j.join.Entries, ", "), err)
 	}
 	id, err := request.Complete(answer.Certificate, answer.Ca)
 	if err != nil {
@@ -174,47 +175,61 @@ func (j *Joiner) joiningKey() (*identity.Request, error) {
 	return request, nil
 }
 
-// requestJoin sends the join request to one address after another. A refusal is final, unless the answer permits a
+// A memberFinder returns the addresses through which a node can join now, and why others cannot be used.
+type memberFinder func(context.Context) (members []string, silent []reply)
+
+// listedMembers is the memberFinder of a node with a token, which proves that the cluster exists.
+func (j *Joiner) listedMembers(context.Context) ([]string, []reply) {
+	return slices.DeleteFunc(slices.Clone(j.join.Entries), func(target string) bool { return target == j.address }), nil
+}
+
+// requestJoin sends the join request to one member after another. A refusal is final, unless the answer permits a
 // retry. A missing answer is not final.
-func (j *Joiner) requestJoin(ctx context.Context, token identity.Token, request *identity.Request) (*joinpb.JoinAnswer, error) {
-	targets := slices.DeleteFunc(slices.Clone(j.join), func(target string) bool { return target == j.address })
-	if len(targets) == 0 { // only Init can end the wait
-		j.logWaiting()
-		<-ctx.Done()
-		return nil, context.Cause(ctx)
-	}
+func (j *Joiner) requestJoin(
+	ctx context.Context, find memberFinder, token identity.Token, request *identity.Request,
+) (*joinpb.JoinAnswer, error) {
 	var failed error
-	exists := j.secret.IsZero()       // a member has answered, or a token proves that there is one
 	logged := make(map[string]string) // by target
-	for attempt := 0; ; attempt++ {
-		target := targets[attempt%len(targets)]
-		answer, err := j.askOne(ctx, target, token, request)
-		switch {
-		case err != nil:
-			failed = err
-		case answer.Error == "":
-			return answer, nil
-		case !j.learner && errors.Is(refusal(answer), model.ErrTokenLearner):
-			j.learner = true
-			continue
-		case !answer.Retry:
-			return nil, refusal(answer)
-		default:
-			failed = errors.New(answer.Error)
+	note := func(target string, err error) {
+		if ctx.Err() != nil {
+			failed = cmp.Or(failed, err)
+			return
 		}
-		if errors.Is(failed, transport.ErrFingerprint) {
-			return nil, failed
+		failed = err
+		if err.Error() != logged[target] {
+			logged[target] = err.Error()
+			j.log.Info("could not join yet", "through", target, "err", err)
 		}
-		exists = exists || err == nil && len(answer.Applicant) == 0
-		if !exists && attempt == len(targets)-1 {
+	}
+	for round := 0; ; round++ {
+		members, silent := find(ctx)
+		for _, r := range silent {
+			note(r.from, r.err)
+		}
+		if round == 0 && len(members) == 0 {
 			j.logWaiting()
 		}
-		if text := failed.Error(); text != logged[target] && ctx.Err() == nil {
-			logged[target] = text
-			j.log.Info("could not join yet", "through", target, "err", failed)
+		for _, target := range members {
+			answer, err := j.askOne(ctx, target, token, request)
+			if err == nil && !j.learner && errors.Is(refusal(answer), model.ErrTokenLearner) {
+				j.learner = true
+				answer, err = j.askOne(ctx, target, token, request)
+			}
+			switch {
+			case errors.Is(err, transport.ErrFingerprint):
+				return nil, err
+			case err != nil:
+				note(target, err)
+			case answer.Error == "":
+				return answer, nil
+			case !answer.Retry:
+				return nil, refusal(answer)
+			default:
+				note(target, errors.New(answer.Error))
+			}
 		}
-		if !task.Sleep(ctx, min(joinRetry*time.Duration(1+attempt/20), maxJoinRetry)) {
-			return nil, failed
+		if !task.Sleep(ctx, min(joinRetry*time.Duration(1+round/10), maxJoinRetry)) {
+			return nil, cmp.Or(failed, context.Cause(ctx))
 		}
 	}
 }

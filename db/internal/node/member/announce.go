@@ -19,7 +19,7 @@ func (mg *Manager) announce(ctx context.Context) bool {
 	switch {
 	case !known || len(mg.engine.Members()) == 0 || !mg.endpoint.Active():
 		return false
-	case member.Address != mg.address:
+	case member.Address != mg.address():
 		return mg.announceAddress(ctx, member.Address)
 	case member.Name != mg.name:
 		return mg.announceName(ctx, member)
@@ -30,12 +30,12 @@ func (mg *Manager) announce(ctx context.Context) bool {
 func (mg *Manager) announceAddress(ctx context.Context, before string) (changed bool) {
 	failed := mg.cluster.AtLeader(ctx, func(leader raft.ID, term raft.Term) *fault.Error {
 		if leader == mg.self.Node {
-			return mg.SetAddress(ctx, term, mg.self.Node, mg.address)
+			return mg.SetAddress(ctx, term, mg.self.Node, mg.address())
 		}
-		return mg.cluster.Tell(ctx, leader, "announce", fmt.Sprint(uint64(mg.self.Node)), mg.address)
+		return mg.cluster.Tell(ctx, leader, "announce", fmt.Sprint(uint64(mg.self.Node)), mg.address())
 	})
 	if failed == nil {
-		mg.log.Info("published a new address", "node", mg.self.Node, "address", mg.address, "before", before)
+		mg.log.Info("published a new address", "node", mg.self.Node, "address", mg.address(), "before", before)
 	}
 	return failed == nil
 }
@@ -54,7 +54,7 @@ func (mg *Manager) announceName(ctx context.Context, member cluster.Member) (ask
 		if leader == mg.self.Node {
 			return mg.SetName(ctx, term, mg.self.Node, mg.name)
 		}
-		return mg.cluster.Tell(ctx, leader, "announce", fmt.Sprint(uint64(mg.self.Node)), mg.address, mg.name)
+		return mg.cluster.Tell(ctx, leader, "announce", fmt.Sprint(uint64(mg.self.Node)), mg.address(), mg.name)
 	})
 	if failed == nil {
 		mg.log.Info("published a new name", "node", mg.self.Node, "name", mg.name, "before", member.Name)

@@ -23,7 +23,7 @@ import (
 
 // Config contains what a Manager depends on.
 type Config struct {
-	Address   string
+	Address   func() string
 	Clock     *cluster.Clock
 	Cluster   *cluster.Cluster
 	Databases *engine.Set
@@ -46,7 +46,7 @@ type Config struct {
 // Manager admits nodes and changes the members while this node is the leader, and publishes this node's address and
 // name.
 type Manager struct {
-	address   string
+	address   func() string
 	clock     *cluster.Clock
 	cluster   *cluster.Cluster
 	databases *engine.Set
@@ -131,7 +131,7 @@ func (mg *Manager) Run(ctx context.Context) {
 
 // hasChores reports whether Run waits to publish this node's address, or for a learner that is catching up.
 func (mg *Manager) hasChores() bool {
-	if self, known := mg.cluster.Member(mg.self.Node); known && self.Address != mg.address {
+	if self, known := mg.cluster.Member(mg.self.Node); known && self.Address != mg.address() {
 		return true
 	}
 	return slices.ContainsFunc(mg.replica.Status().Peers, func(p raft.PeerStatus) bool {

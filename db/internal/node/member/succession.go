@@ -108,7 +108,7 @@ func (mg *Manager) mayBeAlive(ctx context.Context, status *raft.Status, id raft.
 			return false
 		}
 		// The hints of a peer are the members to which it is connected.
-		hints, failed := cluster.Query[cluster.AddressHint](ctx, mg.cluster, m.ID, "address-hints", mg.address)
+		hints, failed := cluster.Query[cluster.AddressHint](ctx, mg.cluster, m.ID, "address-hints", mg.address())
 		return failed != nil && status.Configuration.Voter(m.ID) ||
 			slices.ContainsFunc(hints, func(h cluster.AddressHint) bool { return h.ID == id })
 	}), true)
@@ -135,11 +135,11 @@ func (mg *Manager) CheckSeated() error {
 	if old, has := predecessorOf(self, mg.cluster.Members(), c); has {
 		return fmt.Errorf("this node has not yet replaced its predecessor %s: "+check+
 			"; if so, make sure that the predecessor is stopped, and run `rsqld remove %d`",
-			old.Name, mg.address, old.ID)
+			old.Name, mg.address(), old.ID)
 	}
 	if target, _ := mg.engine.TargetVoters(); !c.Voter(self.ID) && (target == 0 || len(c.Voters) < target) {
 		return fmt.Errorf("this node is not a voter yet: the leader promotes it when it has caught up and answers at "+
-			"its address; "+check, mg.address)
+			"its address; "+check, mg.address())
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/node/address"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/disk"
 	"github.com/rsqld/rsqld/db/internal/node/heal"
@@ -28,7 +30,7 @@ import (
 
 // Config contains what a Reporter depends on.
 type Config struct {
-	Address   string
+	Address   func() string
 	Clock     *cluster.Clock
 	Cluster   *cluster.Cluster
 	ClusterID identity.Cluster
@@ -62,7 +64,7 @@ type Config struct {
 
 // Reporter describes the state of a node.
 type Reporter struct {
-	address   string
+	address   func() string
 	clock     *cluster.Clock
 	cluster   *cluster.Cluster
 	clusterID identity.Cluster
@@ -93,8 +95,8 @@ type Reporter struct {
 
 	acceptsGaps func() bool
 
-	// httpAddress is the URL of the node's HTTP server, or nil.
-	httpAddress atomic.Pointer[string]
+	// httpAddress is nil without an HTTP server.
+	httpAddress atomic.Pointer[httpAddress]
 	hub         *watch.Hub
 
 	mu     sync.Mutex // guards the fields below
@@ -117,13 +119,17 @@ func New(c Config) *Reporter {
 	return rp
 }
 
-// SetHTTPAddress sets the URL at which other members reach the HTTP server of this node.
-func (rp *Reporter) SetHTTPAddress(url string) { rp.httpAddress.Store(&url) }
+// httpAddress is the URL of the node's HTTP server, and the address that the node had when it was set.
+type httpAddress struct{ url, node string }
 
-// HTTPAddress returns the URL of the node's HTTP server, or "".
+// SetHTTPAddress sets the URL at which other members reach the HTTP server of this node.
+func (rp *Reporter) SetHTTPAddress(url string) { rp.httpAddress.Store(&httpAddress{url, rp.address()}) }
+
+// HTTPAddress returns the URL of the node's HTTP server, or "". If it names the node's host, it moves with the node.
 func (rp *Reporter) HTTPAddress() string {
-	if url := rp.httpAddress.Load(); url != nil {
-		return *url
+	if set := rp.httpAddress.Load(); set != nil {
+		inURL := func(node string) string { return "//" + strings.TrimSuffix(node, address.Port(node)) }
+		return strings.Replace(set.url, inURL(set.node), inURL(rp.address()), 1)
 	}
 	return ""
 }

@@ -42,7 +42,7 @@ func (s Status) Role() string { return cluster.RoleName(s.Node, s.Raft) }
 func (rp *Reporter) Status() Status {
 	_, ahead := rp.clock.State()
 	return Status{
-		Cluster: rp.clusterID, Node: rp.self.Node, Name: rp.self.Name, Address: rp.address, Raft: rp.replica.Status(),
+		Cluster: rp.clusterID, Node: rp.self.Node, Name: rp.self.Name, Address: rp.address(), Raft: rp.replica.Status(),
 		Unfit: cmp.Or(rp.databases.Quarantined(), rp.engine.Damage(), rp.replica.ApplyErr(), rp.replica.RoomErr()), ClockAhead: ahead,
 		DBBytes: rp.databases.Size(), LogBytes: rp.wal.Size(), Settings: rp.engine.Settings(),
 		Snapshots: rp.endpoint.Counters().Snapshots,
@@ -51,7 +51,7 @@ func (rp *Reporter) Status() Status {
 
 // isSuccessor reports whether a removed member had the address of this node.
 func (rp *Reporter) isSuccessor() bool {
-	return slices.ContainsFunc(rp.engine.State().Removed, func(m system.Member) bool { return m.Address == rp.address })
+	return slices.ContainsFunc(rp.engine.State().Removed, func(m system.Member) bool { return m.Address == rp.address() })
 }
 
 // CheckReady returns an error unless this node has applied the recently committed entries, its log and its disk have space, its

@@ -113,7 +113,7 @@ func (rp *Reporter) awaitChange(ctx context.Context, applied raft.Index, changed
 func (rp *Reporter) current(known uint64) (r watch.Report, events uint64) {
 	status, m := rp.replica.Status(), rp.measured
 	r = watch.Report{
-		ID: uint64(rp.self.Node), Name: rp.self.Name, Address: rp.address, Version: rp.version, Role: cluster.RoleName(rp.self.Node, status),
+		ID: uint64(rp.self.Node), Name: rp.self.Name, Address: rp.address(), Version: rp.version, Role: cluster.RoleName(rp.self.Node, status),
 		Term: uint64(status.Term), Leader: uint64(status.Leader), Commit: uint64(status.Commit), Applied: uint64(status.Applied),
 		First: uint64(status.First), Last: uint64(status.Last.Index), Database: rp.databases.Size(), Log: rp.wal.Size(), Now: time.Now().UnixMilli(),
 		Timeout: int((time.Duration(status.ElectionTicks) * replica.Tick).Milliseconds()),

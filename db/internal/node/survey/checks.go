@@ -22,6 +22,7 @@ var (
 	NotReady          = declare("not_ready")
 	Link              = declare("link")
 	SharedAddress     = declare("shared_address")
+	OtherCluster      = declare("other_cluster")
 	WrongResults      = declare("wrong_results")
 	LostWrites        = declare("lost_writes")
 	Differs           = declare("differs")

@@ -25,7 +25,7 @@ import (
 
 // Config contains what a Keeper depends on.
 type Config struct {
-	Address   string
+	Address   func() string
 	Cluster   *cluster.Cluster
 	ClusterID identity.Cluster
 	Dir       *datadir.Dir
@@ -45,7 +45,7 @@ type Config struct {
 
 // Keeper keeps the certificates of a node valid, and replaces the cluster's authority.
 type Keeper struct {
-	address   string
+	address   func() string
 	cluster   *cluster.Cluster
 	clusterID identity.Cluster
 	dir       *datadir.Dir
@@ -245,7 +245,7 @@ func (kp *Keeper) renewalTargets() []string {
 	}
 	targets = append(targets, kp.join...)
 	slices.Sort(targets)
-	return slices.DeleteFunc(slices.Compact(targets), func(target string) bool { return target == kp.address })
+	return slices.DeleteFunc(slices.Compact(targets), func(target string) bool { return target == kp.address() })
 }
 
 // RenewFor answers a member that requests a new certificate. The request is signed by the member's key, and the

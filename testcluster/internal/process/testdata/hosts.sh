@@ -1,24 +1,5 @@
-# Four hosts on a bridge, for TestReadmeOnThreeHosts. The script runs in namespaces of its own.
-set -eu
-mount -t tmpfs tmpfs /run
-ip link add lan up type bridge
-for host in 1 2 3 4; do
-	mkdir $host
-	ip netns add h$host
-	ip link add port$host master lan up type veth peer name eth0 netns h$host
-	ip -n h$host address add 10.0.0.$host/24 dev eth0
-	ip -n h$host link set eth0 up
-	ip -n h$host link set lo up
-done
-
-# enter HOST COMMAND… replaces its process with a command in the network and the directory of a host.
-enter() {
-	cd "$1"
-	network=/run/netns/h$1
-	shift
-	exec nsenter --net="$network" "$@"
-}
-on() { (enter "$@"); }
+# The first day of a cluster, for TestReadmeOnThreeHosts.
+. "$(dirname "$0")/lan.sh"
 
 # ready ADDRESS waits for the node that was started last.
 ready() { until on 1 rsqld health --ready --addr "$1" >/dev/null 2>&1; do kill -0 $!; sleep 0.1; done; }
@@ -67,9 +48,20 @@ grep console 4.log
 
 # The learner's machine gets another address, and the first machine a second node.
 kill $! && wait $!
-ip -n h4 address flush dev eth0
-ip -n h4 address add 10.0.0.44/24 dev eth0
-enter 4 rsqld -join 10.0.0.2 -token @join-token >4.log 2>&1 &
+lease 4 44
+enter 4 rsqld -join 10.0.0.2 -token @join-token --http-insecure >4.log 2>&1 &
 ready 10.0.0.44
 enter 1 rsqld -data second -join 10.0.0.1 -token @rsqld-data/join-token >second.log 2>&1 &
 ready 10.0.0.1:4002
+
+# A further node there leaves the port of a stopped one alone.
+kill $! && wait $!
+enter 1 rsqld -data third -join 127.0.0.1 -token @rsqld-data/join-token >third.log 2>&1 &
+ready 10.0.0.1:4003
+on 1 rsqld nodes | grep ',second,'
+
+# Plain HTTP reaches only the network of the cluster.
+ip -n h4 address add 10.1.0.4/24 dev eth0
+for url in http://10.0.0.44 http://127.0.0.1 http://10.1.0.4 https://10.1.0.4; do
+	on 4 curl -ksS -o /dev/null -w "$url %{http_code}\n" $url:4001/readyz
+done
