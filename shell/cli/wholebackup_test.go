@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/engine"
 )
 
 func TestScriptsKeepCarriageReturns(t *testing.T) {
@@ -84,6 +86,9 @@ func TestRestoreAllRefreshesStaging(t *testing.T) {
 	source.withDatabases("ann")
 	mustContain(t, refresh().output(t, 1), "ann: failed: the name belongs to another database now")
 
+	for range engine.NewestVersion - 6 {
+		staging.must("upgrade --back")
+	}
 	for i, line := range []string{"nodes", "database drop bob --yes", "upgrade --back"} {
 		staging.must(line)
 		if status, _ := staging.must("sql -c .status"); strings.Count(status, "restore.origin.") != 2-i {

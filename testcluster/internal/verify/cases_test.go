@@ -26,7 +26,10 @@ func TestCases(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			got := c.run(t, current, current)
-			newest := min(c.until, versionOf(release.Newest()))
+			newest := versionOf(release.Newest())
+			if !c.isOfferedBy(newest) {
+				newest = min(newest, c.until)
+			}
 			if c.since > newest {
 				check(t, got.err) // no release offers it yet
 			}
@@ -50,7 +53,7 @@ func (c scriptCase) checkAgainst(t *testing.T, r release.Release, current progra
 	old, err := released[r]()
 	check(t, err)
 	want := c.run(t, old, old)
-	if v := versionOf(r); v < c.since || v > c.until {
+	if !c.isOfferedBy(versionOf(r)) {
 		if want.err == nil {
 			t.Errorf("%s offers the case: correct its first line", r.Version)
 		}

@@ -56,6 +56,9 @@ func (s *stores) rows(t *testing.T, n *node) string {
 	if s.old.Execution >= 5 {
 		queries += version5Rows
 	}
+	if s.old.Execution >= 6 {
+		queries += version6Rows
+	}
 	return n.run(t, "sql", "--format", "csv", "--level", "strong", "-c", queries)
 }
 

@@ -4,6 +4,7 @@ package verify
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -118,6 +119,61 @@ INSERT INTO switched VALUES ('like', x'61' LIKE 'a')`)
 func (n *node) checkVersion5(t *testing.T) {
 	t.Helper()
 	n.expect(t, "SELECT DISTINCT v FROM switched WHERE what = 'like' ORDER BY v", "0\n1")
+}
+
+// version6Setting is a setting that execution version 5 does not have.
+const version6Setting = "sql.quoted_strings.shop"
+
+// version6Rows selects everything that writeVersion6 stores.
+const version6Rows = `
+SELECT rowid, * FROM referring ORDER BY rowid;
+SELECT * FROM searched;`
+
+// writeVersion6 executes statements that execution version 5 refuses: a series, a table rebuild with referring rows,
+// and a search in a view.
+func (n *node) writeVersion6(t *testing.T) {
+	t.Helper()
+	n.run(t, "sql", "-c", `
+CREATE TABLE IF NOT EXISTS rebuilt(id INTEGER PRIMARY KEY);
+CREATE TABLE IF NOT EXISTS referring(id REFERENCES rebuilt ON DELETE CASCADE);
+INSERT OR IGNORE INTO rebuilt SELECT value FROM generate_series(1, 3);
+INSERT INTO referring SELECT id FROM rebuilt;
+BEGIN;
+CREATE TABLE new_rebuilt(id INTEGER PRIMARY KEY);
+INSERT INTO new_rebuilt SELECT id FROM rebuilt;
+DROP TABLE rebuilt;
+ALTER TABLE new_rebuilt RENAME TO rebuilt;
+COMMIT;
+CREATE VIRTUAL TABLE IF NOT EXISTS phrases USING fts5(body);
+CREATE VIEW IF NOT EXISTS searched AS SELECT body FROM phrases WHERE phrases MATCH 'red';
+INSERT INTO phrases VALUES ('red fox'), ('blue jay')`)
+}
+
+// checkVersion6 checks the results of writeVersion6.
+func (n *node) checkVersion6(t *testing.T) {
+	t.Helper()
+	n.expect(t, "SELECT sum(DISTINCT id) FROM referring", "6")
+	n.expect(t, "SELECT DISTINCT body = 'red fox' FROM searched", "1")
+}
+
+// checkIncident checks that an incident of the release remains after its cause is gone.
+func (s *stores) checkIncident(t *testing.T, current programs) {
+	s.copy(t, s.file(stopped), s.node.dir)
+	check(t, os.RemoveAll(s.node.dir+".archive"))
+	check(t, os.Mkdir(s.node.dir+".archive", 0o700))
+	n, want := s.start(t, s.old), ""
+	await(t, "an incident", func() error {
+		want = n.run(t, "incidents")
+		if !strings.Contains(want, "restarted_archive") {
+			return fmt.Errorf("the incidents are %q", want)
+		}
+		return nil
+	})
+	n.awaitArchive(t)
+	n.kill(t)
+	n = s.start(t, current)
+	defer n.kill(t)
+	sameLines(t, "incidents", n.run(t, "incidents"), want)
 }
 
 // writeLong executes a write with so many steps that it is rehearsed on any machine.

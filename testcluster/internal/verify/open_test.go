@@ -52,6 +52,9 @@ func TestStores(t *testing.T) {
 		if s.old.Execution >= 5 {
 			t.Run("verdict", func(t *testing.T) { s.checkVerdict(t, current) })
 		}
+		if s.old.Execution >= 6 {
+			t.Run("incident", func(t *testing.T) { s.checkIncident(t, current) })
+		}
 		if s.old.Logins {
 			t.Run("logins", func(t *testing.T) { s.checkLogins(t, current) })
 		}
@@ -92,6 +95,14 @@ func (s *stores) checkFeatures(t *testing.T, n *node, state string) {
 			n.in(name).checkVersion5(t)
 		}
 		n.checkLong(t)
+	}
+	if s.old.Execution >= 6 {
+		for _, name := range s.lasting() {
+			n.in(name).checkVersion6(t)
+		}
+		if got := n.status(t, "setting."+version6Setting); got != "on" {
+			t.Errorf("%s is %s, want on", version6Setting, got)
+		}
 	}
 }
 

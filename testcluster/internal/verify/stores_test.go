@@ -77,6 +77,9 @@ func (s *stores) fill(t *testing.T, n *node, round string) {
 	if s.old.Execution >= 5 {
 		n.writeVersion5(t)
 	}
+	if s.old.Execution >= 6 {
+		n.writeVersion6(t)
+	}
 }
 
 func (s *stores) writeStopped(t *testing.T) {
@@ -91,6 +94,9 @@ func (s *stores) writeStopped(t *testing.T) {
 	}
 	if s.old.Execution >= 4 {
 		n.run(t, append([]string{"set"}, version4Settings...)...)
+	}
+	if s.old.Execution >= 6 {
+		n.run(t, "set", version6Setting+"=on")
 	}
 	if s.feed {
 		n.run(t, "set", "changes.keep=24h")
