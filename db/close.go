@@ -43,6 +43,7 @@ func (n *Node) close(before func()) error {
 	n.closing.Do(func() {
 		before()
 		n.life.End()
+		n.syncWatcher.Wait()
 		n.closeErr = n.closeParts()
 		n.log.Info("node is down", "node", n.self.Node)
 	})
@@ -89,6 +90,10 @@ func (n *Node) closeParts() error {
 	}
 	if n.databases != nil {
 		errs = append(errs, n.databases.Close())
+	}
+	if err := n.fuse.Err(); err != nil { // also of the last checkpoint, whose failure SQLite ignores
+		n.markFailedSync()
+		errs = append(errs, err)
 	}
 	errs = append(errs, n.dir.Close())
 	return errors.Join(errs...)

@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/internal/descriptors"
+	"github.com/rsqld/rsqld/db/internal/durable"
 	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/node/access"
 	"github.com/rsqld/rsqld/db/internal/node/address"
@@ -60,6 +61,7 @@ type Node struct {
 	wal       *wal.WAL // owned and closed by the replica
 
 	// These exist before the endpoint and the replica, which use them.
+	fuse       *durable.Fuse
 	volume     *disk.Volume
 	keyring    *trust.Keyring
 	keeper     *heal.Keeper
@@ -108,6 +110,8 @@ type Node struct {
 	life     *task.Lifetime
 	closing  sync.Once
 	closeErr error
+	// syncWatcher runs watchSyncs, which needs the endpoint after the end of life.
+	syncWatcher sync.WaitGroup
 }
 
 // Open starts the node in the data directory config.Data. If the directory contains no node, Open joins the cluster at
@@ -121,7 +125,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	n := &Node{
 		config: full, versions: full.Versions, opened: make(chan struct{}), life: task.NewLifetime(),
 		memory: memory.New(full.Memory), clocks: cluster.NewClocks(full.Clock, full.MaxClockAhead), space: new(disk.Reports),
-		measured: new(measure.Counters), journal: new(watch.Journal), tracer: new(watch.Tracer),
+		measured: new(measure.Counters), journal: new(watch.Journal), tracer: new(watch.Tracer), fuse: durable.NewFuse(),
 	}
 	n.log = slog.New(n.journal.Handler(full.Logger.Handler()))
 	if limit := descriptors.Limit(); limit < descriptors.Low {
@@ -133,7 +137,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 		n.life.End()
 		return nil, errors.Join(err, config.closeSockets())
 	}
-	n.config.LogFiles = n.dir.Guard(n.config.LogFiles)
+	n.config.LogFiles = n.dir.Guard(n.fuse.Files(n.config.LogFiles))
 	n.volume = disk.NewVolume(disk.VolumeConfig{Dir: n.dir, DiskSpace: n.config.DiskSpace})
 	_, size, err := n.volume.Space()
 	if err == nil {
@@ -142,7 +146,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	}
 	if err != nil {
 		n.life.End()
-		err = cmp.Or(n.dir.Check(), err) // the cause precedes its effects
+		err = cmp.Or(n.dir.Check(), n.fuse.Err(), err) // the cause precedes its effects
 		return nil, errors.Join(err, n.closeParts())
 	}
 	return n, nil
@@ -183,6 +187,7 @@ func (n *Node) openParts(ctx context.Context) error {
 	}
 	n.assemble()
 	n.start()
+	n.syncWatcher.Go(func() { n.watchSyncs(n.life.Context()) })
 	n.log.Info("node is up", "node", n.self.Node, "name", n.self.Name, "cluster", n.self.Cluster, "address", n.Address())
 	return nil
 }

@@ -92,7 +92,7 @@ func (n *Node) openDatabases(ctx context.Context) (err error) {
 		MaxReaders: n.config.MaxReaders, ReaderTimeout: n.config.ReaderTimeout, Reserve: n.config.DiskReserve, KeptLogBytes: n.config.keptLogBytes,
 		Versions: n.config.Versions, BatchTime: batchTime, ConfirmErrors: true, ApplyFault: n.config.applyFault,
 		Memory: n.memory, MaxTempBytes: n.config.MaxTempBytes, MaxChangesBytes: n.config.ChangesMaxBytes,
-		MaxOpen: n.config.maxOpen, MaxLocked: n.config.maxLocked, Guard: n.dir}
+		MaxOpen: n.config.maxOpen, MaxLocked: n.config.maxLocked, Guard: n.dir, Fuse: n.fuse}
 	for {
 		if n.databases, err = engine.OpenSet(config); err == nil {
 			break
@@ -101,7 +101,7 @@ func (n *Node) openDatabases(ctx context.Context) (err error) {
 			return fmt.Errorf("opening the database: %w; if the other nodes have a quorum, move %s aside and let this "+
 				"node join again, and otherwise restore a backup", err, n.dir.Path)
 		}
-		if !n.volume.LacksSpace(err) {
+		if n.fuse.Err() != nil || !n.volume.LacksSpace(err) {
 			return fmt.Errorf("opening the database: %w", err)
 		}
 		n.log.Error("disk full: the node starts when there is space", "node", n.self.Node, "err", errors.Join(err, n.volume.DropBallast()))
@@ -126,7 +126,7 @@ func (n *Node) openDatabases(ctx context.Context) (err error) {
 		return err
 	}
 	n.incidents = incident.Open(n.dir, n.log, n.config.Clock)
-	if err := n.reportUnknown(); err != nil {
+	if err := errors.Join(n.reportUnknown(), n.reportFailedSync()); err != nil {
 		return err
 	}
 	n.history = heal.OpenHistory(n.dir, n.log, n.config.Clock)

@@ -8,7 +8,7 @@ import (
 // Incident is a past event that an operator should know of, such as a replaced disk. All members keep the same list.
 type Incident struct {
 	ID string `json:"id"`
-	// Kind is replaced_disk, abandoned_writes, restarted_archive, archive_gap, healing, wrong_results,
+	// Kind is replaced_disk, abandoned_writes, restarted_archive, archive_gap, healing, wrong_results, failed_sync,
 	// undecided_dispute, unknown_database or other_cluster. Later releases may add others.
 	Kind string    `json:"kind"`
 	Time time.Time `json:"time"`

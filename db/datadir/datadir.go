@@ -120,7 +120,11 @@ func lockWith(path string, lock *os.File) (*Dir, error) {
 		}
 		return nil, fmt.Errorf("locking the data directory: %w", err)
 	}
-	return &Dir{Path: path, lock: lock}, nil
+	d := &Dir{Path: path, lock: lock}
+	if err := d.distrustCache(); err != nil {
+		return nil, errors.Join(err, lock.Close())
+	}
+	return d, nil
 }
 
 // Lock is like Open, but returns an error for a directory without a node.json.

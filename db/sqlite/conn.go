@@ -114,7 +114,7 @@ func (c *Conn) open(path string, o Options) error {
 	if c.mem = alloc(c.tls, blockSize); c.mem == 0 {
 		return errNoMemory
 	}
-	v, err := c.lib.registerVFS(c.tls, o)
+	v, err := c.lib.registerVFS(c.tls, path, o)
 	if err != nil {
 		return err
 	}
@@ -286,6 +286,7 @@ func (c *Conn) Close() error {
 	}
 	var err error
 	if c.db != 0 {
+		c.vfs.endBypass()
 		if rc := c.lib.CloseV2(c.tls, c.db); rc != lib.SQLITE_OK {
 			err = fmt.Errorf("closing database: %w", newError(int(rc), -1, "%s", c.errorString(rc)))
 		}

@@ -24,6 +24,8 @@ type Frozen struct {
 	identity       *fileID
 	size, pageSize int64
 	scratch        Scratch
+	// isDirect reports that a View bypasses the page cache.
+	isDirect bool
 
 	mu sync.Mutex // guards the fields below
 	// places contains for each page 0, or 1 more than its offset in scratch in units of placeBytes.
@@ -60,7 +62,7 @@ func Freeze(snapshot *Conn, path string, scratch Scratch) (*Frozen, error) {
 	defer pages.Close()
 	f := &Frozen{
 		lib: snapshot.lib, path: path, identity: snapshot.vfs.identity, size: pages.size, pageSize: pages.pageSize,
-		scratch: scratch, places: make([]uint32, pages.size/pages.pageSize),
+		scratch: scratch, places: make([]uint32, pages.size/pages.pageSize), isDirect: snapshot.vfs.direct != nil,
 	}
 	if err := f.saveLogged(snapshot, pages); err != nil {
 		return nil, fmt.Errorf("freezing a database: %w", err)
@@ -199,6 +201,12 @@ func (f *Frozen) View() (*View, error) {
 	file, err := f.open()
 	if err != nil {
 		return nil, err
+	}
+	if f.isDirect {
+		if _, err := bypassCache(file.tls, file.file); err != nil {
+			file.close()
+			return nil, err
+		}
 	}
 	return &View{
 		base: func(b []byte, offset int64) error { return f.read(file, b, offset) }, release: file.close,

@@ -64,6 +64,8 @@ type Options struct {
 
 	// Pace limits the number of bytes that the connection writes between two syncs. nil means no limit.
 	Pace *Pace
+	// Fuse runs the syncs of the database and its write-ahead log, unless it is nil.
+	Fuse Fuse
 
 	// Operations counts the reads, writes and syncs of the files of a connection with a Clock, unless it is nil.
 	Operations *atomic.Int64

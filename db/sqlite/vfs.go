@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"fmt"
+	"path/filepath"
 	"runtime"
 	"sync/atomic"
 	"time"
@@ -26,6 +27,11 @@ type vfs struct {
 	fault   FaultFunc
 	pace    *Pace
 	view    *View
+	fuse    Fuse
+	// dir is the directory of the database as the caller names it. SQLite resolves links.
+	dir string
+	// direct contains the layers of Conn.BypassCache.
+	direct []*directFile
 	// identity describes the database file if the connection can write it, see preservingFile.
 	identity *fileID
 	// mapped is the layer of the database file, or nil if the connection has no memory map.
@@ -77,13 +83,13 @@ func (l *Library) findVFS(tls *libc.TLS) (uintptr, error) {
 }
 
 // registerVFS creates the VFS of a connection. The caller must unregister it after the connection is closed.
-func (l *Library) registerVFS(tls *libc.TLS, o Options) (*vfs, error) {
+func (l *Library) registerVFS(tls *libc.TLS, path string, o Options) (*vfs, error) {
 	base, err := l.findVFS(tls)
 	if err != nil {
 		return nil, err
 	}
 	v := &vfs{lib: l, base: base, clock: o.Clock, fault: o.Fault, pace: o.Pace, view: o.View, operations: o.Operations, waiting: o.Waiting,
-		tempDir: o.TempDir, tempSpace: o.TempSpace}
+		tempDir: o.TempDir, tempSpace: o.TempSpace, fuse: o.Fuse, dir: filepath.Dir(path)}
 	if o.mapsFile() {
 		v.mapped = new(mappedFile)
 	}
@@ -117,6 +123,11 @@ func (v *vfs) fill() {
 	open := openMethod(v.open)
 	p.FxOpen = pointer(open)
 	v.keep = append(v.keep, open)
+	if v.fuse != nil {
+		remove := deleteMethod(v.deleteFused)
+		p.FxDelete = pointer(remove)
+		v.keep = append(v.keep, remove)
+	}
 	if v.clock == nil {
 		return
 	}
@@ -127,7 +138,7 @@ func (v *vfs) fill() {
 
 // open implements xOpen. It calls the base VFS and then replaces methods of some files: all files of a writer are
 // watched (watchedFile), a database keeps its frozen pages (preservingFile), and writes of a checkpointer to the
-// database file are paced (pacedFile).
+// database file are paced (pacedFile). The fusedFile is below them, so that it sees their syncs.
 func (v *vfs) open(tls *libc.TLS, _, name, file uintptr, flags int32, outFlags uintptr) int32 {
 	open := v.openBase
 	switch {
@@ -137,6 +148,9 @@ func (v *vfs) open(tls *libc.TLS, _, name, file uintptr, flags int32, outFlags u
 		open = v.openFaulty
 	}
 	rc := open(tls, name, file, flags, outFlags)
+	if rc == lib.SQLITE_OK && v.fuse != nil && flags&(lib.SQLITE_OPEN_MAIN_DB|lib.SQLITE_OPEN_WAL) != 0 {
+		rc = v.fuseFile(tls, name, file)
+	}
 	const writableDatabase = lib.SQLITE_OPEN_MAIN_DB | lib.SQLITE_OPEN_READWRITE
 	if rc == lib.SQLITE_OK && v.view == nil && flags&writableDatabase == writableDatabase {
 		rc = v.preserveFile(tls, name, file)

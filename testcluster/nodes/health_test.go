@@ -177,6 +177,18 @@ var healthCauses = map[string]healthCause{
 		noError(c, os.RemoveAll(c.Node(3).Dir()))
 		c.Node(3).Start()
 	}},
+	"failed sync": {says: says{"failed_sync": "n3: has stopped because the disk"}, harm: func(c *patient) {
+		c.restartWith(3, func(config *db.Config) {
+			config.SQLFault = func(op sqlite.FaultOp, _ string, _ int64, _ int) int {
+				if op == sqlite.FaultSync {
+					return sqlite.CodeIOErr
+				}
+				return 0
+			}
+		})
+		c.Node(1).Exec("insert into t values(2)")
+		<-c.Node(3).DB().Done()
+	}},
 	"deleted object": {nodes: 1, says: says{"archive_incomplete": "the archive lacks"}, harm: func(c *patient) {
 		store := archive.Directory(c.fillArchive())
 		objects, err := store.List(c.Context(), "")

@@ -22,7 +22,8 @@ import (
 // file names, and files of snapshots, are always durable.
 type disk struct {
 	wal.Files
-	dir string
+	dir   string
+	fault *syncFault
 	// syncTime is the duration of each sync of the log, in nanoseconds.
 	syncTime atomic.Int64
 
@@ -44,8 +45,8 @@ type replaced struct {
 	size   int64 // previous size of the file
 }
 
-func newDisk(dir string) *disk {
-	return &disk{Files: wal.OS(), dir: dir, undo: make(map[string][]replaced)}
+func newDisk(dir string, fault *syncFault) *disk {
+	return &disk{Files: wal.OS(), dir: dir, fault: fault, undo: make(map[string][]replaced)}
 }
 
 // begin counts an operation and returns the current faults.
@@ -182,7 +183,7 @@ func (d *disk) Remove(name string) error {
 }
 
 // SyncDir implements [wal.Files].
-func (d *disk) SyncDir(string) error { return nil }
+func (d *disk) SyncDir(dir string) error { return d.sync(d.within(dir)) }
 
 // diskFile is a file of the log.
 type diskFile struct {
@@ -223,6 +224,5 @@ func (f *diskFile) Sync() error {
 		<-hung
 	}
 	time.Sleep(time.Duration(f.disk.syncTime.Load()))
-	f.disk.synced(f.name)
-	return nil
+	return f.disk.sync(f.name)
 }

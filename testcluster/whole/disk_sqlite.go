@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"syscall"
 
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft/wal"
@@ -46,6 +47,9 @@ func (d *databaseFiles) fault(op sqlite.FaultOp, file string, offset int64, n in
 	} else {
 		err = d.record(op, file, offset, int64(n))
 	}
+	if err == syscall.EIO { // of disk.sync
+		return sqlite.CodeIOErr
+	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		panic(fmt.Sprintf("recording the %v of %s: %v", op, file, err))
 	}
@@ -81,6 +85,9 @@ func (d *databaseFiles) record(op sqlite.FaultOp, file string, offset, n int64) 
 			for _, path := range paths {
 				d.disk.synced(d.disk.within(path))
 			}
+			if op == sqlite.FaultSync {
+				return d.disk.sync(file)
+			}
 			return err
 		}
 		if f.File, err = d.disk.Files.Open(paths[0], 0); err != nil {
@@ -95,8 +102,7 @@ func (d *databaseFiles) record(op sqlite.FaultOp, file string, offset, n int64) 
 	case sqlite.FaultTruncate:
 		return d.disk.replace(f.name, f, n, 1<<40)
 	}
-	d.disk.synced(f.name)
-	return nil
+	return d.disk.sync(f.name)
 }
 
 // forget closes the known files.

@@ -30,6 +30,8 @@ type Node struct {
 	files *databaseFiles
 	clock atomic.Int64 // nanoseconds that the wall clock is ahead
 	db    *db.Node     // nil while the node is down
+	// syncFault outlasts the disk of a process.
+	syncFault syncFault
 	// learner reports that the node is a permanent learner.
 	learner bool
 	// retired reports that the node must not be restarted.
@@ -84,7 +86,7 @@ const realElectionTimeout = 2 * time.Second
 func (n *Node) Open() error {
 	c := n.cluster
 	n.starts++
-	n.disk = newDisk(n.Dir())
+	n.disk = newDisk(n.Dir(), &n.syncFault)
 	n.files = newDatabaseFiles(n.disk)
 	config := db.Config{
 		Data: n.Dir(), DefaultName: fmt.Sprint("n", n.number), Learner: n.learner,

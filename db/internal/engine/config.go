@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/durable"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -70,6 +71,8 @@ type Config struct {
 	variants map[model.Execution]model.Version
 	// Files writes the files of uploads, and makes the position of a Set durable. The default is the operating system.
 	Files wal.Files
+	// Fuse ends all reads and writes when a sync of a database has failed. If it is set, Files must use it too.
+	Fuse *durable.Fuse
 	// Guard, if not nil, is asked before files are opened, created or removed. Its error means that Dir no longer leads
 	// to the directory that was opened.
 	Guard interface{ Check() error }
@@ -89,6 +92,10 @@ func (c Config) withDefaults() Config {
 	c.KeptLogBytes = cmp.Or(c.KeptLogBytes, sqlite.WALSizeLimitBytes)
 	c.Logger = cmp.Or(c.Logger, slog.Default())
 	c.Files = cmp.Or(c.Files, wal.OS())
+	if c.Fuse == nil {
+		c.Fuse = durable.NewFuse()
+		c.Files = c.Fuse.Files(c.Files)
+	}
 	if c.Memory == nil {
 		c.Memory = memory.New(memory.Default())
 	}

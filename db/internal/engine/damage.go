@@ -110,13 +110,24 @@ func (f *finding) holds(of *files.Generation) bool {
 	return f != nil && f.generation == of && time.Since(f.at) < findingTime
 }
 
-// checkFile is checkStructure for a caller that is not the applier.
+// checkFile is checkStructure for a caller that is not the applier. It also reads the disk, because the page cache may
+// hide the damage that a consistency check has found.
 func (e *Engine) checkFile(ctx context.Context) error {
 	e.connecting.RLock()
 	defer e.connecting.RUnlock()
 	ctx, cancel := e.within(ctx)
 	defer cancel()
-	return e.checkStructure(ctx)
+	if err := e.checkStructure(ctx); err != nil {
+		return err
+	}
+	conn, err := files.OpenSnapshotReader(*e.generation.Load())
+	if err != nil {
+		return err
+	}
+	if err := conn.BypassCache(); err != nil {
+		return errors.Join(err, conn.Close())
+	}
+	return errors.Join(files.CheckPages(ctx, conn), conn.Close())
 }
 
 // checkStructure returns an error unless all committed pages and rows can be read.

@@ -7,9 +7,11 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/durable"
 	"github.com/rsqld/rsqld/db/internal/engine/checkpoint"
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
@@ -179,11 +181,8 @@ func TestCheckpointOutage(t *testing.T) {
 	for name, o := range map[string]*outage{
 		"no room in the database":   {op: sqlite.FaultWrite, file: database, code: sqlite.CodeFull, lasting: true},
 		"database not written":      {op: sqlite.FaultWrite, file: database, code: codeIOWrite, lasting: true},
-		"database not synced":       {op: sqlite.FaultSync, file: database, code: codeIOSync, lasting: true},
-		"log not synced":            {op: sqlite.FaultSync, file: "-wal", code: codeIOSync, lasting: true},
 		"log not read":              {op: sqlite.FaultRead, file: "-wal", code: codeIORead, lasting: true},
 		"one write to the database": {op: sqlite.FaultWrite, file: database, code: codeIOWrite},
-		"one sync of the database":  {op: sqlite.FaultSync, file: database, code: codeIOSync},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -228,6 +227,46 @@ func TestCheckpointOutage(t *testing.T) {
 				t.Error("the rows differ from those of a replica whose disk never failed")
 			}
 		})
+	}
+}
+
+// After one failed sync of a checkpoint, the engine answers nothing and changes no file, not even when it is closed.
+func TestFailedSync(t *testing.T) {
+	t.Parallel()
+	for _, o := range []*outage{
+		{op: sqlite.FaultSync, file: ".sqlite", code: codeIOSync},
+		{op: sqlite.FaultSync, file: "-wal", code: codeIOSync},
+		{op: sqlite.FaultTruncate, file: ".sqlite", code: sqlite.CodeIOErr},
+	} {
+		e, l := openEngine(t, Config{Fault: o.fault}), newLog(t)
+		l.must(e, "create table t(a)", "insert into t values(1)")
+		o.arm(1)
+		h := e.txns.Lock(txn.End)
+		err := h.Writer().EmptyLog(0)
+		h.Unlock()
+		if !o.disarm() || err == nil {
+			t.Fatalf("no %v of %s has failed: %v", o.op, o.file, err)
+		}
+		content := func() string {
+			return fmt.Sprint(files.HashFile(e.file())) + fmt.Sprint(files.HashFile(e.file()+"-wal"))
+		}
+		before := content()
+		_, err = e.Query(t.Context(), model.SessionValues{}, "select * from t", nil, &rows{})
+		if !errors.Is(err, durable.ErrSyncFailed) {
+			t.Errorf("a read returns %v", err)
+		}
+		l.script("insert into t values(2)")
+		if results, err := e.set.Apply(l.entries[1:]); err == nil || len(results) > 0 {
+			t.Errorf("an entry has %d results and the error %v", len(results), err)
+		}
+		if err := e.Close(); err != nil || content() != before {
+			t.Errorf("the files have changed after the %v of %s, or Close has failed: %v", o.op, o.file, err)
+		}
+		e = openEngine(t, Config{Dir: e.config.Dir})
+		l.apply(e)
+		if got := rowsOf(t, e, "select group_concat(a) from t"); got != "1,2" {
+			t.Errorf("the rows are %s", got)
+		}
 	}
 }
 

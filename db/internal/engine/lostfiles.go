@@ -10,7 +10,6 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
-	"github.com/rsqld/rsqld/raft/wal"
 )
 
 // closedPerRound is the number of closed databases whose files one call of CheckFiles looks for.
@@ -96,7 +95,7 @@ func (e *Engine) checkOpenFiles(missing error) error {
 		return e.saveLog()
 	case model.Damaged(missing):
 		e.log.Warn("the pointer to the file of the database is lost, and is written again", "err", missing)
-		return e.generation.Load().Commit(wal.OS())
+		return e.generation.Load().Commit(e.config.Files)
 	}
 	return missing
 }

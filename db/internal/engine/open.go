@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,7 +59,7 @@ func (e *Engine) openCurrent() error {
 	if err != nil {
 		return err
 	}
-	found.Guard = e.config.Guard
+	found.Guard, found.Fuse = e.config.Guard, e.config.Fuse
 	// While the first connection is open, the writer need not recover the write-ahead log again.
 	stored, closeFirst := new(system.State), func() error { return nil }
 	if !isNew {
@@ -106,7 +107,7 @@ func (e *Engine) open(found files.Generation, changesDir string, openFile fileOp
 		State:         e.State,
 		Generation:    e.generation.Load,
 		Lifetime:      func() context.Context { return e.lifetime.Load() },
-		Refusal:       e.Quarantined,
+		Refusal:       e.refusal,
 		KeepsIdle:     func(idle int) bool { return e.id == model.DefaultID || e.set.open.keepsIdle(e, idle) },
 		HasNeighbours: func() bool { return e.set != nil && e.set.HasSeveral() },
 		Used:          e.markUsed,
@@ -138,8 +139,11 @@ func (e *Engine) open(found files.Generation, changesDir string, openFile fileOp
 	return nil
 }
 
+// refusal returns the reason why clients must not use the database, or nil.
+func (e *Engine) refusal() error { return cmp.Or(e.config.Fuse.Err(), e.Quarantined()) }
+
 // openUsable is reopen for the work of a client.
-func (e *Engine) openUsable(h *txn.Hold) error { return errors.Join(e.Quarantined(), e.reopen(h)) }
+func (e *Engine) openUsable(h *txn.Hold) error { return errors.Join(e.refusal(), e.reopen(h)) }
 
 // beforeBatch precedes an SQLite transaction for the work of a client.
 func (e *Engine) beforeBatch(w *writer.Writer) {
@@ -194,7 +198,7 @@ func (e *Engine) openWriter(g files.Generation, isNew bool) (*writer.Writer, err
 	}
 	file, clock := g.File(), sqlite.NewClock()
 	o := e.reserved(model.Options(g.Version, sqlite.WriterOptions(clock)))
-	o.Create, o.Fault = isNew, e.config.faultIn(g)
+	o.Create, o.Fuse, o.Fault = isNew, e.config.Fuse, e.config.faultIn(g)
 	o.Operations, o.Waiting, o.TempSpace = &e.activity.Operations, &e.activity.Waiting, &e.room.Temp
 	o.Pragmas = append(o.Pragmas, e.config.keptLog())
 	o.Configs = append(o.Configs, sqlite.ConfigValue{Config: sqlite.ConfigNoCheckpointOnClose, On: isNew})

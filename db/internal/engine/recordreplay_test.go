@@ -25,8 +25,9 @@ func TestChangesOfOwnTables(t *testing.T) {
 		for version, want := range map[uint32]bool{4: test.inVersion4, 5: false} {
 			e, l := openEngine(t, Config{}), newLog(t)
 			l.bootstrap(map[string]string{model.SettingKeepChanges: "1h"})
-			l.setExecution(model.Version{Number: 5, Library: sqlite.Newest})
-			l.setExecution(model.Version{Number: 4, Library: sqlite.Newest})
+			for v := uint32(model.NewestVersion - 1); v >= 4; v-- {
+				l.setExecution(model.Version{Number: v, Library: sqlite.Newest})
+			}
 			l.must(e, test.schema)
 			l.setExecution(model.Version{Number: version, Library: sqlite.Newest})
 			if got := eventText(recorded(t, e, l.must(e, test.sql).Index)); (got != "") != want {

@@ -11,7 +11,6 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
-	"github.com/rsqld/rsqld/raft/wal"
 )
 
 // A restore makes an uploaded file the database. Every replica starts with the same bytes and adds the internal tables
@@ -65,7 +64,7 @@ func (e *Engine) succeed(h *txn.Hold, g files.Generation, entry model.Entry, r *
 		err = model.OfEnvironment(files.SyncFile(e.config.Files, g.File()+"-wal"))
 	}
 	if err == nil {
-		err = model.OfEnvironment(g.Commit(wal.OS()))
+		err = model.OfEnvironment(g.Commit(e.config.Files))
 	}
 	if err != nil {
 		return nil, errors.Join(w.Explain(err), w.Close())

@@ -270,23 +270,29 @@ func TestDatabasesWithFailingDisk(t *testing.T) {
 	c.mustSet(sound)
 	var countdown atomic.Int64
 	const ioError = 10
-	s := openSet(t, Config{MaxOpen: 2, Fault: func(sqlite.FaultOp, string, int64, int) int {
+	config := Config{Dir: t.TempDir(), MaxOpen: 2, Fault: func(sqlite.FaultOp, string, int64, int) int {
 		if countdown.Add(-1) == 0 {
 			return ioError
 		}
 		return 0
-	}})
-	failures := 0
-	for gap := int64(1); s.Applied() < c.next()-1; {
+	}}
+	s, failures := openSet(t, config), 0
+	for gap, reached := int64(1), s.Applied(); s.Applied() < c.next()-1; {
 		base, err := s.Base()
 		noError(t, err)
 		countdown.Store(gap)
 		results, err := s.Apply(c.entries[base.Applied.Index:])
-		if gap += 1 + gap/2; len(results) > 0 {
-			gap = 1 + c.random.Int64N(4)
+		if gap += 1 + gap/2; len(results) > 0 && s.Applied() > reached {
+			gap, reached = 1+c.random.Int64N(4), s.Applied()
 		}
 		if err != nil {
 			failures++
+		}
+		if failed := s.root.config.Fuse.Err(); failed != nil { // a sync is not retried
+			if err := s.Close(); !errors.Is(err, failed) {
+				noError(t, err)
+			}
+			s = openSet(t, config)
 		}
 	}
 	countdown.Store(-1)

@@ -193,8 +193,8 @@ func (e *Engine) switchTo(h *txn.Hold, next files.Generation, installed *system.
 // the Raft log: batches are not synced individually, so that the entries since the last sync must be applied again
 // after a power failure. It waits for a running Apply and for the end of a large transaction.
 //
-// It costs one sync of SQLite's write-ahead log, independent of running reads. After an error the durable state is
-// unknown, and the next call opens the database again, as after an error of Apply.
+// It costs one sync of SQLite's write-ahead log, independent of running reads. If that sync fails, Config.Fuse
+// trips. After another error, the next call opens the database again, as after an error of Apply.
 func (e *Engine) Durable() (raft.Base, error) {
 	h := e.txns.Lock(txn.Await)
 	defer h.Unlock()
@@ -266,7 +266,7 @@ func (e *Engine) DropRows(through raft.Index, why error, note func(generation st
 	e.quarantined.Store(&refusal)
 	if err := next.Commit(wal.OS()); err != nil {
 		// The pointer may name next, which the next snapshot would overwrite.
-		return errors.Join(err, e.generation.Load().Commit(wal.OS()))
+		return errors.Join(err, e.generation.Load().Commit(e.config.Files))
 	}
 	return e.alone(h, errRowsDropped, func() error { // an open file would keep its space
 		err := h.Writer().KeepLog()

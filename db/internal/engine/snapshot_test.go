@@ -419,13 +419,7 @@ func TestDurable(t *testing.T) {
 		t.Errorf("on a broken disk: %v", err)
 	}
 	broken.Store(false)
-	l.must(e, "insert into t values(1)")
-	before = syncs.Load()
-	l.must(e, "insert into t values(1)")
-	if syncs.Load() != before {
-		t.Error("Apply syncs after a Durable that failed")
-	}
-	if durable, err := e.set.Durable(); err != nil || durable.Applied.Index != 6 {
-		t.Errorf("afterwards: %v, %v", durable, err)
+	if _, err := e.set.Durable(); err == nil {
+		t.Error("a failed sync was repeated")
 	}
 }

@@ -91,6 +91,7 @@ func (e *Engine) beginVerification(w *writer.Writer) {
 	e.verifications.add(id, v)
 	g := *e.generation.Load()
 	scratch := e.disk.NewScratch()
+	scratch.BypassesCache = true // the page cache may have what the disk has lost
 	var own *files.Frozen
 	conn, err := files.OpenSnapshotReader(g)
 	if err == nil {

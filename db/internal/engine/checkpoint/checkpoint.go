@@ -358,8 +358,8 @@ func (c *Checkpointer) pause(took time.Duration) {
 	}
 }
 
-// Report logs when checkpoints begin to fail and when they succeed again. A failed checkpoint loses no data: the rows
-// remain in the log, which grows.
+// Report logs when checkpoints begin to fail and when they succeed again. After a failed write the rows remain in the
+// log, which grows. After a failed sync no checkpoint succeeds any more, see sqlite.Fuse.
 func (c *Checkpointer) Report(err error) {
 	if errors.Is(err, ErrDisconnected) || model.Interrupted(err) {
 		return

@@ -35,7 +35,12 @@ func Freeze(g Generation, snapshot *sqlite.Conn, scratch *Scratch) *Frozen {
 	}
 	go func() {
 		defer close(f.ready)
-		f.pages, f.err = sqlite.Freeze(snapshot, path, scratch)
+		if scratch.BypassesCache {
+			f.err = snapshot.BypassCache()
+		}
+		if f.err == nil {
+			f.pages, f.err = sqlite.Freeze(snapshot, path, scratch)
+		}
 		f.err = errors.Join(f.err, snapshot.Close())
 	}()
 	return f

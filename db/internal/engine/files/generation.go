@@ -46,12 +46,17 @@ type Generation struct {
 	Family int
 	// Guard is asked before files are opened, created or removed. It may be nil.
 	Guard Guard
+	// Fuse runs the syncs of all connections. It is nil outside of an engine.
+	Fuse *durable.Fuse
 }
 
 // Open opens a connection to the database of the generation.
 func (g Generation) Open(o sqlite.Options) (*sqlite.Conn, error) {
 	if err := g.CheckDir(); err != nil {
 		return nil, err
+	}
+	if g.Fuse != nil {
+		o.Fuse = g.Fuse
 	}
 	return sqlite.Open(g.File(), model.Options(g.Version, o))
 }
@@ -216,8 +221,9 @@ func (g Generation) Commit(files wal.Files) error {
 		func() error { return files.SyncDir(g.Path()) },
 		func() error { return files.SyncDir(g.Dir) },
 		func() error { return g.writeCurrent(files) },
-		func() error { return files.SyncDir(g.Dir) },
-		func() error { return files.SyncDir(filepath.Dir(g.Dir)) },
+		// The generation is no longer a copy that the caller could discard.
+		func() error { return g.Fuse.Trip(g.Dir, files.SyncDir(g.Dir)) },
+		func() error { return g.Fuse.Trip(filepath.Dir(g.Dir), files.SyncDir(filepath.Dir(g.Dir))) },
 	}
 	for _, step := range steps {
 		err := g.CheckDir()

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 )
@@ -18,7 +19,7 @@ func check(g Guard) error {
 }
 
 // CheckDir returns an error if the paths of the generation must not be used.
-func (g Generation) CheckDir() error { return check(g.Guard) }
+func (g Generation) CheckDir() error { return cmp.Or(check(g.Guard), g.Fuse.Err()) }
 
 // Remove deletes the files of the generation.
 func (g Generation) Remove() error { return g.removeTree(g.Path()) }

@@ -47,7 +47,7 @@ func (f Named) ChangesDir(id model.DatabaseID) string {
 // First returns the first generation of a named database.
 func (f Named) First(id model.DatabaseID) Generation {
 	dir := filepath.Join(f.dir(), nameOf(id))
-	return Generation{Dir: dir, Number: firstNumber, Version: f.root.Version, Guard: f.root.Guard}
+	return Generation{Dir: dir, Number: firstNumber, Version: f.root.Version, Guard: f.root.Guard, Fuse: f.root.Fuse}
 }
 
 // Find returns the current generation of a database, which may be default. A missing file is damage, never an empty
@@ -58,7 +58,7 @@ func (f Named) Find(id model.DatabaseID) (Generation, error) {
 		dir = f.root.Dir
 	}
 	g, isNew, err := FindGeneration(dir)
-	g.Number, g.Version, g.Guard = max(g.Number, firstNumber), f.root.Version, f.root.Guard
+	g.Number, g.Version, g.Guard, g.Fuse = max(g.Number, firstNumber), f.root.Version, f.root.Guard, f.root.Fuse
 	switch other := g.CheckDir(); {
 	case other != nil: // what another directory lacks is no damage
 		return g, other

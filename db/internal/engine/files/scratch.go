@@ -29,6 +29,8 @@ const (
 // the disk gets full, it frees its space, and all further calls fail. Its methods may be called concurrently.
 type Scratch struct {
 	disk *Disk
+	// BypassesCache makes the job read its databases from the disk. It must be set before the first Freeze.
+	BypassesCache bool
 
 	mu sync.RWMutex // guards the fields below
 	// file is nil while it is empty, and after an error.

@@ -16,6 +16,7 @@ var (
 	Healing          = Kind{name: "healing"}
 	ReplacedDisk     = Kind{name: "replaced_disk", check: survey.ReplacedDisk}
 	ReplacedLearner  = Kind{name: "replaced_disk"} // a permanent learner may run on a disk that never lasts
+	FailedSync       = Kind{name: "failed_sync", check: survey.FailedSync}
 	WrongResults     = Kind{name: "wrong_results", check: survey.WrongResults, mayLoseData: true}
 	UndecidedDispute = Kind{name: "undecided_dispute", check: survey.Disputed, mayLoseData: true}
 	UnknownDatabase  = Kind{name: "unknown_database", check: survey.LostWrites, mayLoseData: true}

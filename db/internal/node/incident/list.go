@@ -219,6 +219,13 @@ func (l *List) Warnings() (warnings []control.Warning) {
 	return warnings
 }
 
+// Warns reports whether an incident of a kind and a node is a warning now.
+func (l *List) Warns(kind Kind, node string) bool {
+	return slices.ContainsFunc(l.Listed(), func(in control.Incident) bool {
+		return in.Kind == kind.name && in.Node == node && isWarning(in, l.now())
+	})
+}
+
 func isWarning(in control.Incident, now time.Time) bool {
 	return in.Check != "" && in.Acknowledged.IsZero() && (in.MayHaveLostData || now.Sub(in.Time) < warnedTime)
 }

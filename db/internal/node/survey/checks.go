@@ -38,6 +38,7 @@ var (
 	ArchiveIncomplete = declare("archive_incomplete")
 	ArchiveGap        = declare("archive_gap")
 	ReplacedDisk      = declare("replaced_disk")
+	FailedSync        = declare("failed_sync")
 	DatabaseSize      = declare("database_size")
 	Time              = declare("time")
 	Leaders           = declare("leaders")
