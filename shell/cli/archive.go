@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -19,6 +20,7 @@ import (
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/shell/internal/tempdir"
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
@@ -221,6 +223,9 @@ func (e *Environment) useArchive(ctx context.Context, action string, j *archiveJ
 	}
 	if err != nil && j.options.work != "" {
 		return fmt.Errorf("%w; the same command continues with the files in %s", err, dir)
+	}
+	if filepath.Dir(dir) == filepath.Clean(os.TempDir()) {
+		err = tempdir.Explain(err)
 	}
 	return errors.Join(err, os.RemoveAll(dir))
 }

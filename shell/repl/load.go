@@ -11,6 +11,7 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/db/userfile"
+	"github.com/rsqld/rsqld/shell/internal/tempdir"
 )
 
 // A script that begins like a dump of sqlite3, with foreign keys off and a transaction, cannot be sent statement by
@@ -216,7 +217,7 @@ func (s *Shell) failLoad(statement Statement, err error) error {
 	if l := s.reading.load; l != nil {
 		l.stopProgress()
 	}
-	return cmp.Or(s.fail(statement, s.reading.name, err), errReported)
+	return cmp.Or(s.fail(statement, s.reading.name, tempdir.Explain(err)), errReported)
 }
 
 // releaseAndRun executes the statements that were held back, and then one that shows that the script is no dump.

@@ -13,6 +13,7 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 	dbrestore "github.com/rsqld/rsqld/db/restore"
 	"github.com/rsqld/rsqld/db/userfile"
+	"github.com/rsqld/rsqld/shell/internal/tempdir"
 )
 
 func restoreCommands() []Command {
@@ -31,7 +32,7 @@ func dotRestore(ctx context.Context, s *Shell, args []string) error {
 	}
 	dir, err := os.MkdirTemp("", "rsqld-restore-")
 	if err != nil {
-		return fmt.Errorf("creating a directory for the prepared file: %w", err)
+		return fmt.Errorf("creating a directory for the prepared file: %w; TMPDIR selects its place", err)
 	}
 	r := &restore{shell: s, source: source, dir: dir}
 	return errors.Join(r.run(ctx, yes), os.RemoveAll(dir))
@@ -50,7 +51,7 @@ type restore struct {
 
 func (r *restore) run(ctx context.Context, yes bool) error {
 	if err := r.prepare(ctx); err != nil {
-		return err
+		return tempdir.Explain(err)
 	}
 	s := r.shell
 	s.sayOmitted(ctx, "restore")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/dump"
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
@@ -154,7 +155,7 @@ func (l *staging) stage(ctx context.Context, statement Statement) error {
 	l.ended = func() bool { return l.shell.interrupted(ctx) }
 	l.encoding.check(l.progress, l.name, statement)
 	err := l.conn.Exec(statement.Text)
-	if failed, is := errors.AsType[*sqlite.Error](err); is {
+	if failed, is := errors.AsType[*sqlite.Error](err); is && !engine.Full(err) {
 		if failed.Code == sqlite.CodeInterrupt {
 			return errInterrupted
 		}

@@ -76,7 +76,7 @@ func (d *download) spool(export exporter) error {
 		}
 	}()
 	if err := d.encode(file, export); err != nil {
-		return err
+		return d.call.explainTemp(err)
 	}
 	d.hasLength = true
 	d.length, err = file.Seek(0, io.SeekCurrent)

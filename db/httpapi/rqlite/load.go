@@ -13,6 +13,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/dump"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/restorefile"
 	"github.com/rsqld/rsqld/db/restore"
@@ -93,7 +94,7 @@ func (c *call) restore(body io.Reader) error {
 	}()
 	source := filepath.Join(dir, "received.sqlite")
 	if err := receive(source, body); err != nil {
-		return err
+		return c.explainTemp(err)
 	}
 	options := restorefile.RestoreOptions{Database: c.conn.Database()}
 	file, err := options.Prepare(c.ctx, source, filepath.Join(dir, "prepared.sqlite"))
@@ -101,7 +102,7 @@ func (c *call) restore(body io.Reader) error {
 		if errors.Is(err, model.ErrNotRestorable) {
 			err = badRequest(err)
 		}
-		return err
+		return c.explainTemp(err)
 	}
 	for _, warning := range file.Warnings {
 		c.Logger.Warn("restoring a file received over HTTP", "warning", warning)
@@ -109,6 +110,18 @@ func (c *call) restore(body io.Reader) error {
 	sender := restore.Sender{Control: c.admin().Visit, File: file}
 	_, err = sender.Send(c.ctx)
 	return err
+}
+
+// explainTemp adds the directory and the remedy to the error of a temporary file on a full disk.
+func (c *call) explainTemp(err error) error {
+	switch {
+	case !files.Full(err):
+		return err
+	case c.TempDir != "":
+		return fmt.Errorf("the node's temporary directory %s is too small: %w", c.TempDir, err)
+	}
+	return fmt.Errorf("the node's temporary directory %s is too small: %w; start it with another TMPDIR",
+		os.TempDir(), err)
 }
 
 // receive writes a body to a new file.

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/text/transform"
 
 	"github.com/rsqld/rsqld/db/userfile"
+	"github.com/rsqld/rsqld/shell/internal/tempdir"
 )
 
 // File is a text that was checked completely.
@@ -63,7 +64,7 @@ func (f *File) spool(source io.Reader) (err error) {
 	}
 	f.remove = os.Remove(f.file.Name()) != nil // Windows cannot remove an open file; elsewhere even a crash leaves nothing
 	_, err = io.Copy(f.file, source)
-	return err
+	return tempdir.Explain(err)
 }
 
 // check reads all of the text and decides its encoding.
