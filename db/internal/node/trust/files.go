@@ -73,3 +73,16 @@ func (kp *Keeper) renewJoinToken(known identity.Authorities) error {
 	token.Pin(newest)
 	return identity.WriteSecret(path, []byte(token.String()+"\n"))
 }
+
+// removeUnfinished removes the temporary files of identity.WriteSecret. They may contain keys that this node must no
+// longer have.
+func removeUnfinished(dir *datadir.Dir) (err error) {
+	for _, name := range []string{"tls/*", datadir.AdminFile, datadir.JoinToken, datadir.JoiningKey} {
+		found, failed := fs.Glob(os.DirFS(dir.Path), name+".[0-9]*.new")
+		err = errors.Join(err, failed)
+		for _, path := range found {
+			err = errors.Join(err, os.Remove(dir.File(path)))
+		}
+	}
+	return err
+}

@@ -52,6 +52,9 @@ func NewKeyring(c KeyringConfig) *Keyring {
 // Load loads the node's certificate and the keys of authorities. A voter renews an expired certificate here, so
 // that a cluster can start without manual steps after it was stopped for a year.
 func (kr *Keyring) Load() error {
+	if err := removeUnfinished(kr.dir); err != nil {
+		kr.log.Warn("cannot remove the credentials that a crash has left unfinished", "node", kr.self.Node, "err", err)
+	}
 	id, err := identity.Load(kr.dir.File("tls"))
 	if err != nil {
 		return fmt.Errorf("loading the node's certificate: %w", err)
