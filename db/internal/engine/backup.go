@@ -208,6 +208,10 @@ func (b *Backup) ReadAt(p []byte, offset int64) (int, error) { return b.image.Re
 // Close removes the file.
 func (b *Backup) Close() error { return b.image.Close() }
 
+// Discard closes a backup on a running node, whose writers must not wait for the removal of a large file. It destroys
+// the content, also for those who have opened or linked the file.
+func Discard(b *Backup) error { return errors.Join(files.Shrink(b.Path()), b.Close()) }
+
 // RepairedBackup is like Backup, but rebuilds indexes that disagree with their tables, and says so in Backup.Warnings.
 // It is for past states, in which no one can run REINDEX. On a running node, the table may be what is damaged.
 func (e *Engine) RepairedBackup(ctx context.Context, watch func(BackupState)) (*Backup, error) {

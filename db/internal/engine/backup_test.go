@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -272,4 +273,34 @@ func TestCopyDamaged(t *testing.T) {
 	if err := errors.Join(conn.Close(), b.Close()); err != nil {
 		t.Error(err)
 	}
+}
+
+// BenchmarkBackupAfterDelete compares the processor time of a backup before and after nine tenths of the rows were
+// deleted in scattered order.
+func BenchmarkBackupAfterDelete(b *testing.B) {
+	l, e := newLog(b), openEngine(b, Config{})
+	l.bootstrap(nil)
+	l.must(e, "create table docs(id integer primary key, customer, body); create index by_customer on docs(customer)")
+	for range 200 {
+		l.must(e, `with recursive n(i) as (select 0 union all select i + 1 from n where i < 99)
+			insert into docs(customer, body) select i * 37 % 100, zeroblob(16400) from n`)
+	}
+	measure := func(b *testing.B) {
+		began := cpuTime(b)
+		for b.Loop() {
+			backup, err := e.Backup(b.Context(), func(BackupState) {})
+			if err == nil {
+				err = Discard(backup)
+			}
+			if err != nil {
+				b.Fatal(err)
+			}
+		}
+		b.ReportMetric(float64((cpuTime(b)-began).Milliseconds())/float64(b.N), "cpu-ms/op")
+	}
+	b.Run("before", measure)
+	for customer := range 90 {
+		l.must(e, fmt.Sprint("delete from docs where customer = ", customer))
+	}
+	b.Run("after", measure)
 }

@@ -109,6 +109,7 @@ func (f *largeFigure) run(chosen func(job string) bool) {
 		dir := f.t.TempDir()
 		f.underLoad("backup", true, func() { f.command(dir, f.at("backup", filepath.Join(dir, "backup.sqlite"))...) })
 		harness.Must(f.t, os.RemoveAll(dir))
+		f.drain("the removal of the backup")
 	}
 	if chosen("join") {
 		f.join()

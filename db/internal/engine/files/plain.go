@@ -36,7 +36,8 @@ func DropInternal(conn *sqlite.Conn) error {
 			return fmt.Errorf("dropping the internal tables: %w", err)
 		}
 	}
-	if err := conn.Exec("PRAGMA incremental_vacuum"); err != nil {
+	// The commit in mode FULL passes the free list once. PRAGMA incremental_vacuum would search it for each page.
+	if err := conn.Exec("PRAGMA auto_vacuum=FULL; PRAGMA auto_vacuum=INCREMENTAL"); err != nil {
 		return fmt.Errorf("removing free pages: %w", err)
 	}
 	return nil

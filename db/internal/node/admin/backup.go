@@ -90,7 +90,7 @@ func (c *caller) export(
 	if err == nil {
 		err = x.out.Flush(false)
 	}
-	if err := errors.Join(err, x.copied.Close()); err != nil {
+	if err := errors.Join(err, engine.Discard(x.copied)); err != nil {
 		return fault.Frame(id, x.clientError(ctx, what, err))
 	}
 	c.admin.log.Info("the database was copied for a client", "node", c.admin.self.Node, "database", c.session.Database().Name, "as", what,
@@ -128,7 +128,7 @@ func (x *export) prepare(ctx context.Context, take copyFunc) error {
 		err = x.reportCopy()
 	}
 	if err != nil && x.copied != nil {
-		err = errors.Join(err, x.copied.Close())
+		err = errors.Join(err, engine.Discard(x.copied))
 	}
 	return err
 }
