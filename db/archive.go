@@ -140,6 +140,23 @@ func (n *Node) archivedIndex() raft.Index {
 	return 0 // not known yet
 }
 
+// archiveSilence is the time without an answer after which uploads no longer wait for the object store.
+const archiveSilence = 30 * time.Second
+
+// archiveBacklog returns the size of the entries that the archive lacks. It is 0 without an archive, and during an
+// outage, which must delay nothing.
+func (n *Node) archiveBacklog() int64 {
+	u := n.archive.Load()
+	if u == nil {
+		return 0
+	}
+	s := u.Status()
+	if s.Writer == "" || s.Err != nil || s.Waiting > archiveSilence {
+		return 0
+	}
+	return n.wal.After(s.Archived)
+}
+
 // archiveMetrics returns the metrics of the archive.
 func (n *Node) archiveMetrics() []metric.Family {
 	u := n.archive.Load()

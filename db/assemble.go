@@ -145,7 +145,7 @@ func (n *Node) assembleChanges() {
 		History: n.history, Measured: n.measured, Quarantine: n.quarantine, Replica: n.replica, Self: n.self,
 		UpdateFitness: n.updateFitness, Volume: n.volume, TransactionIdle: n.config.TransactionIdle,
 		TransactionTime: n.config.TransactionTime, LogAfter: n.wal.After, LogMaxBytes: n.config.LogMaxBytes,
-		LongWrites: n.longWrites,
+		LongWrites: n.longWrites, ArchiveBacklog: n.archiveBacklog,
 	})
 	n.judge = heal.NewJudge(heal.JudgeConfig{
 		Cluster: n.cluster, Databases: n.databases, Endpoint: n.endpoint, Log: n.log, Propose: n.stores.ProposeVerdict,

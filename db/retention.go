@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/node/disk"
 	"github.com/rsqld/rsqld/db/internal/node/task"
 	"github.com/rsqld/rsqld/transport"
@@ -25,16 +27,17 @@ func (n *Node) logSizes() (keep, limit int64) {
 
 // sizeLog adapts the sizes of the log to the data, the disk and the members until the node closes.
 func (n *Node) sizeLog(ctx context.Context) {
+	extra := disk.NewExtraLog(ctx, n.replica.ExtraLogBytes)
+	engine.DiskOf(n.databases).Holders.Set(files.ExtraLog, extra)
 	var awayUntil time.Time
 	for {
 		if n.peers.IsAnyMissing() {
 			awayUntil = time.Now().Add(returnTime)
 		}
 		n.retention.Store(new(n.config.logPolicy.Sizes(disk.LogFacts{
-			Data: n.databases.Size(), Log: n.wal.Size(), Free: n.disk.Free(),
-			IsMemberAway: time.Now().Before(awayUntil),
+			Data: n.databases.Size(), IsYielding: extra.IsYielding(), IsMemberAway: time.Now().Before(awayUntil),
 		})))
-		if !task.Sleep(ctx, transport.UntilNext(disk.SpaceInterval)) {
+		if _, ended := task.Pause(ctx, transport.UntilNext(disk.SpaceInterval), extra.Asked()); ended != nil {
 			return
 		}
 	}

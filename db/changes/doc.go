@@ -31,7 +31,8 @@
 // A reader of [Log.ReadInParts] verifies a large frame without keeping it, and reads its events when they are needed. Its
 // memory does not depend on their size.
 //
-// Only Publish removes old files. Events that are undone therefore have no effect on the range, however large they are.
+// Only Publish removes old files, and [Log.ReleaseOldest] on a full disk. While the disk has space, events that are
+// undone therefore have no effect on the range, however large they are.
 //
 // The files of changes are not synced. After a power failure, a node may therefore begin again too.
 //

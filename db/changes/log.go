@@ -42,6 +42,8 @@ type Config struct {
 	// Guard, if not nil, is asked before files are changed by their paths. Its error means that Dir leads to another
 	// directory for good.
 	Guard interface{ Check() error }
+	// Grown, if not nil, is called after each MiB of a batch. It may call ReleaseOldest.
+	Grown func()
 }
 
 // guarded calls a function that changes files, unless the guard forbids it.
@@ -54,12 +56,15 @@ func (c *Config) guarded(change func() error) error {
 	return change()
 }
 
-// Log records and keeps changes. One goroutine at a time may record them, with all methods except Read and Status. The zero
-// range, without files, is that of a Log that is off.
+// Log records and keeps changes. One goroutine at a time may record them, while others read them or release their
+// space. The zero range, without files, is that of a Log that is off.
 type Log struct {
 	config Config
 
-	// The following fields belong to the goroutine that records.
+	recording sync.Mutex // guards the following fields, and is held while files is replaced
+	// published is the index of the last Publish, if hasPublished is set.
+	published    uint64
+	hasPublished bool
 	// last is the last index of the batches that Finish has completed, and done is their end in the newest file. end is that
 	// of all frames.
 	last      uint64
@@ -125,6 +130,8 @@ func (l *Log) path(first uint64) string {
 
 // Rest releases the descriptor and the buffers of the log until it records again. Readers are not affected.
 func (l *Log) Rest() {
+	l.recording.Lock()
+	defer l.recording.Unlock()
 	l.release()
 	if l.frame = nil; len(l.batch) == 0 {
 		l.batch = nil
@@ -148,6 +155,8 @@ func (l *Log) closeNewest() error {
 
 // Close closes the log. Its readers end with ErrClosed.
 func (l *Log) Close() error {
+	l.recording.Lock()
+	defer l.recording.Unlock()
 	l.mu.Lock()
 	l.closed = true
 	l.mu.Unlock()
@@ -165,30 +174,45 @@ func (l *Log) newest() *file {
 // Add adds an event to the current batch. If its index is 0, that of all events of the batch must be, and readers get
 // the index of Finish.
 func (l *Log) Add(event []byte) {
+	if l.add(event) && l.config.Grown != nil {
+		l.config.Grown()
+	}
+}
+
+func (l *Log) add(event []byte) (hasWritten bool) {
+	l.recording.Lock()
+	defer l.recording.Unlock()
 	if l.failed != nil {
-		return
+		return false
 	}
 	if len(event) > MaxEventBytes {
-		l.Fail(fmt.Errorf("an event has %d bytes and may have %d", len(event), MaxEventBytes))
-		return
+		l.fail(fmt.Errorf("an event has %d bytes and may have %d", len(event), MaxEventBytes))
+		return false
 	}
-	if l.Mark() == 0 && bytes.HasPrefix(event, unnumbered) {
+	if l.mark() == 0 && bytes.HasPrefix(event, unnumbered) {
 		if err := l.config.guarded(func() error { return permitUnnumbered(l.config.Dir) }); err != nil {
-			l.Fail(err)
-			return
+			l.fail(err)
+			return false
 		}
 	}
 	if l.batch = append(l.batch, event...); len(l.batch) < frameBytes {
-		return
+		return false
 	}
 	at, size := position{l.base, l.end}, int64(len(l.batch))
 	if l.write(0); l.failed == nil {
 		l.spilled, l.base = append(l.spilled, at), l.base+size
 	}
+	return true
 }
 
 // Mark returns the current position in the batch for Undo. An error occupies one position after the events.
 func (l *Log) Mark() int64 {
+	l.recording.Lock()
+	defer l.recording.Unlock()
+	return l.mark()
+}
+
+func (l *Log) mark() int64 {
 	mark := l.base + int64(len(l.batch))
 	if l.failed != nil {
 		mark++
@@ -199,14 +223,16 @@ func (l *Log) Mark() int64 {
 // Undo removes the events after a position of the current batch, and an error after it: changes that are rolled back need not
 // have been recorded. Position 0 is the beginning of the batch.
 func (l *Log) Undo(mark int64) {
-	if mark >= l.Mark() {
+	l.recording.Lock()
+	defer l.recording.Unlock()
+	if mark >= l.mark() || l.failed == errReleased {
 		return
 	}
 	for l.failed = nil; mark < l.base; {
 		from := l.spilled[len(l.spilled)-1]
 		f, _, err := readFrame(bufio.NewReader(io.NewSectionReader(l.newest(), from.offset, l.end-from.offset)))
 		if err != nil {
-			l.Fail(fmt.Errorf("reading the changes of the current batch: %w", err))
+			l.fail(fmt.Errorf("reading the changes of the current batch: %w", err))
 			return
 		}
 		l.batch, l.base, l.end = f.Events, from.base, from.offset
@@ -218,6 +244,8 @@ func (l *Log) Undo(mark int64) {
 // Finish writes the current batch, which ends with the entry at an index. It has no effect if the batch is empty and the
 // index is that of the previous one.
 func (l *Log) Finish(last uint64) {
+	l.recording.Lock()
+	defer l.recording.Unlock()
 	if l.failed != nil || last == l.last {
 		return
 	}
@@ -230,7 +258,7 @@ func (l *Log) Finish(last uint64) {
 func (l *Log) write(last uint64) {
 	newest := l.newest()
 	if newest == nil {
-		l.Fail(errors.New("there is no file for the changes"))
+		l.fail(errors.New("there is no file for the changes"))
 		return
 	}
 	if l.handle == nil {
@@ -239,19 +267,19 @@ func (l *Log) write(last uint64) {
 			return err
 		})
 		if err != nil {
-			l.Fail(fmt.Errorf("writing changes: %w", err))
+			l.fail(fmt.Errorf("writing changes: %w", err))
 			return
 		}
 	}
 	l.frame = Frame{Last: last, Events: l.batch}.append(l.frame[:0])
 	end := l.end + int64(len(l.frame))
 	if end > l.config.MaxBytes {
-		l.Fail(errBatch)
+		l.fail(errBatch)
 		return
 	}
 	l.written = max(l.written, end)
 	if _, err := l.handle.WriteAt(l.frame, l.end); err != nil {
-		l.Fail(fmt.Errorf("writing changes: %w", err))
+		l.fail(fmt.Errorf("writing changes: %w", err))
 		return
 	}
 	l.end, l.batch = end, l.batch[:0]
@@ -262,6 +290,12 @@ func (l *Log) write(last uint64) {
 
 // Fail ends the recording of the current batch after an error. Unless Undo removes the error, the next Publish begins again.
 func (l *Log) Fail(err error) {
+	l.recording.Lock()
+	defer l.recording.Unlock()
+	l.fail(err)
+}
+
+func (l *Log) fail(err error) {
 	if l.failed == nil {
 		l.failed = err
 	}
@@ -270,6 +304,9 @@ func (l *Log) Fail(err error) {
 // Publish makes the recorded changes readable that the database has committed. applied is the index of its last entry. keep
 // is how long changes are kept, or 0 if none are recorded. It leaves a log that rests without a descriptor.
 func (l *Log) Publish(applied uint64, keep time.Duration) {
+	l.recording.Lock()
+	defer l.recording.Unlock()
+	l.published, l.hasPublished = applied, true
 	defer func() { l.batch, l.base, l.spilled, l.failed, l.written = l.batch[:0], 0, l.spilled[:0], nil, 0 }()
 	if keep == 0 {
 		l.removeAll()
@@ -353,8 +390,21 @@ func (l *Log) align(applied uint64) {
 		l.gaps++
 		l.mu.Unlock()
 	}
-	l.removeFirst(len(l.files))
+	l.restart(applied)
+}
+
+// restart removes all changes, and continues after an index. The new file comes first if possible, because readers of
+// a log without files are told that it is off.
+func (l *Log) restart(applied uint64) {
+	old := len(l.files)
 	l.last = applied
+	next := &file{path: l.path(applied + 1), first: applied + 1, since: time.Now()}
+	if old > 0 && l.config.guarded(func() error { return os.WriteFile(next.path, nil, 0o600) }) == nil {
+		l.remove(l.files, []*file{next})
+		l.done, l.end = 0, 0
+		return
+	}
+	l.removeFirst(old)
 	l.begin()
 }
 

@@ -66,6 +66,17 @@ func (r *Replica) compactOnce(status *raft.Status) error {
 	return nil
 }
 
+// ExtraLogBytes returns about how much space a compaction would free if Config.LogSizes returned its least values. It
+// is 0 only if no segment would be removed.
+func (r *Replica) ExtraLogBytes() int64 {
+	log, least := r.cfg.WAL, r.retention.limits
+	through := min(r.retention.through(least.KeepLogBytes, least.MaxLogBytes, r.status.Load()), r.Applied())
+	if !log.Frees(through) {
+		return 0
+	}
+	return max(1, log.Size()-log.After(through)-log.SegmentSize()) // one segment may become a spare file
+}
+
 // watchPace delays proposals while a peer receives a snapshot, if Retention requires it. The caller holds r.mu.
 func (r *Replica) watchPace(h *Handler) {
 	if r.sender == nil {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"sync"
 	"time"
 
 	"github.com/rsqld/rsqld/raft"
@@ -27,6 +28,7 @@ type Retention struct {
 	// KeepLogTime. Entries that were in the log at the start have the age of the process.
 	marks []mark
 	old   raft.Index
+	mu    sync.Mutex // guards marks and old
 	// transfers are used by Pace.
 	transfers map[raft.ID]*snapshotTransfer
 }
@@ -57,14 +59,24 @@ const (
 // above returns the size of the log at which the given number of segments remain until the limit.
 func (r *Retention) above(segments int64) int64 {
 	_, limit := r.sizes()
+	return r.below(limit, segments)
+}
+
+func (r *Retention) below(limit, segments int64) int64 {
 	return max(limit-segments*r.log.SegmentSize(), limit/4)
 }
 
 // Through returns the index up to which the log should be compacted.
 func (r *Retention) Through(now time.Time, status *raft.Status) raft.Index {
 	r.record(now, status.Last.Index)
-	keep, _ := r.sizes()
+	keep, limit := r.sizes()
+	return r.through(keep, limit, status)
+}
+
+func (r *Retention) through(keep, limit int64, status *raft.Status) raft.Index {
+	r.mu.Lock()
 	through := min(r.log.Behind(keep), r.old)
+	r.mu.Unlock()
 	for _, p := range status.Peers {
 		if p.Alive || p.State == "snapshot" {
 			through = min(through, p.Has)
@@ -73,10 +85,12 @@ func (r *Retention) Through(now time.Time, status *raft.Status) raft.Index {
 	if r.archived != nil {
 		through = min(through, r.archived())
 	}
-	return max(through, r.log.Above(r.above(cutSegments)))
+	return max(through, r.log.Above(r.below(limit, cutSegments)))
 }
 
 func (r *Retention) record(now time.Time, last raft.Index) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if n := len(r.marks); n == 0 || r.marks[n-1].index != last {
 		r.marks = append(r.marks, mark{now, last})
 	}

@@ -86,6 +86,15 @@ func (s *snapshotCache) drop() error {
 	return h.Close()
 }
 
+// evict keeps further transfers from using a snapshot that the caller has acquired.
+func (s *snapshotCache) evict(h *cachedSnapshot) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.cached == h {
+		s.cached = nil
+	}
+}
+
 // release ends the use of a snapshot by a transfer. After a failed transfer, the snapshot remains in the cache.
 func (s *snapshotCache) release(h *cachedSnapshot, failed bool) error {
 	s.mu.Lock()

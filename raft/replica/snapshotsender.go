@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"io"
 
 	"github.com/rsqld/rsqld/raft"
@@ -13,6 +14,9 @@ type SnapshotTransport interface {
 	// returned nil or raft.ErrStale. It may be called concurrently, also with the same snapshot.
 	SendSnapshot(ctx context.Context, to raft.ID, snapshot raft.SnapshotReader) error
 }
+
+// ErrSnapshotObsolete is wrapped by an error of SendSnapshot if the next attempt needs a new snapshot.
+var ErrSnapshotObsolete = errors.New("the snapshot is obsolete")
 
 // snapshotSender implements Snapshots. It reads snapshots of the state machine and sends each one in its own goroutine.
 type snapshotSender struct {
@@ -78,7 +82,11 @@ func (s *snapshotSender) send(to raft.ID) (err error) {
 	meta := snapshot.Meta()
 	s.replica.handler.log.Info("sending a snapshot to a peer", "peer", uint64(to), "term", uint64(meta.Applied.Term),
 		"index", uint64(meta.Applied.Index), "bytes", meta.Size)
-	return s.replica.cfg.Snapshots.SendSnapshot(s.ctx, to, snapshot.SnapshotReader)
+	err = s.replica.cfg.Snapshots.SendSnapshot(s.ctx, to, snapshot.SnapshotReader)
+	if errors.Is(err, ErrSnapshotObsolete) {
+		s.cache.evict(snapshot)
+	}
+	return err
 }
 
 // warn logs that an old snapshot could not be removed and still uses disk space.

@@ -26,7 +26,8 @@ var boundRoles = map[string]identity.Role{
 	"plans": identity.RoleAdmin,
 
 	"address-hints": 0, "admit": 0, "announce": 0, "authority": 0, "authority_key": 0, "cancel": 0, "cancel_here": 0, "chain": 0, "doubt": 0,
-	"copy": 0, "database": 0, "demote": 0, "extent": 0, "http": 0, "promote": 0, "reads": 0, "remove": 0, "replace": 0, "rotate": 0,
+	"copy": 0, "database": 0, "demote": 0, "extent": 0, "http": 0, "promote": 0, "reads": 0, "release": 0,
+	"remove": 0, "replace": 0, "rotate": 0,
 	"costs_here": 0, "waits_here": 0, "rehearse": 0, "rehearsal": 0, "rehearsal_end": 0,
 	"sessions": 0, "sessions_here": 0, "set": 0, "settime": 0, "snapshot": 0, "token": 0, "top_here": 0, "trace": 0,
 	"transfer": 0, "upgrade": 0, "user": 0, "verified": 0, "verify": 0, "watch": 0,

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
@@ -193,5 +195,96 @@ func TestRepeatedOnFullDisk(t *testing.T) {
 	})
 	if rows, err := run(t, open(t, n, dir), once); err != nil || len(rows) != 1 || rows[0] != "[1]" {
 		t.Errorf("the second attempt: %v, %v", rows, err)
+	}
+}
+
+// A follower releases its change feed for a file that then fits, and keeps it for one that cannot.
+func TestFollowerReleasesSpace(t *testing.T) {
+	t.Parallel()
+	var tight atomic.Int64 // the node whose disk has 6 MiB for its feed, besides the reserve
+	configure := func(node int, config *db.Config) {
+		config.DiskReserve = 4 << 20
+		config.DiskSpace = func() (free, size int64, err error) {
+			if tight.Load() != int64(node) {
+				return fakeDiskSize, fakeDiskSize, nil
+			}
+			free = 10 << 20
+			feed, err := filepath.Glob(filepath.Join(config.Data, "db", "changes", "*"))
+			for _, name := range feed {
+				if info, gone := os.Stat(name); gone == nil {
+					free -= info.Size()
+				}
+			}
+			return free, fakeDiskSize, err
+		}
+	}
+	withCluster(t, whole.Options{Configure: configure}, func(t *testing.T, c *cluster) {
+		conn := c.open(c.leader())
+		_, err := control(t, conn, "set", "changes.keep=24h")
+		noError(t, err)
+		mustRun(t, conn, "create table t(a)")
+		for range 4 {
+			mustRun(t, conn, "insert into t values(zeroblob(1 << 20))")
+		}
+		tight.Store(int64((c.leader()+1)%3 + 1))
+		time.Sleep(5 * time.Second) // until the leader knows
+		sum := strings.Repeat("0", 64)
+		refuses(t, conn, "4 MiB of the change feed", "upload", sum, fmt.Sprint(7<<20), "0", "x")
+		_, err = control(t, conn, "upload", sum, fmt.Sprint(5<<20), "0", "x")
+		noError(t, err)
+	})
+}
+
+func TestUploadWithFullLearner(t *testing.T) {
+	t.Parallel()
+	disks := make([]fakeDisk, 3)
+	withCluster(t, onDisks(disks), func(t *testing.T, c *cluster) {
+		conn, learner := c.open(c.leader()), (c.leader()+1)%len(disks)
+		_, err := control(t, conn, "demote", fmt.Sprint(c.nodes[learner].ID()))
+		noError(t, err)
+		disks[learner].free.Store(1)
+		time.Sleep(2 * time.Second) // until the leader knows
+		_, err = control(t, conn, "database", "create", "copy", "from=default")
+		noError(t, err)
+	})
+}
+
+// A copy that is larger than the log leaves no gap in a working archive.
+func TestUploadAwaitsArchive(t *testing.T) {
+	t.Parallel()
+	store := archive.Directory(t.TempDir())
+	configure := func(_ int, config *db.Config) {
+		config.Archive, config.LogMaxBytes, config.LogSegmentBytes = store, 8<<20, 256<<10
+	}
+	withCluster(t, whole.Options{Nodes: 1, Configure: configure}, func(t *testing.T, c *cluster) {
+		conn := c.open(0)
+		mustRun(t, conn, "create table t(a)")
+		for range 16 {
+			mustRun(t, conn, "insert into t values(randomblob(1 << 20))")
+		}
+		archivedUpTo(t, store, raft.Index(conn.Index()))
+		_, err := control(t, conn, "database", "create", "copy", "from=default")
+		noError(t, err)
+		mustRun(t, conn, "insert into t values(1)")
+		if ranges := archivedUpTo(t, store, raft.Index(conn.Index())).Ranges(); len(ranges) != 1 {
+			t.Errorf("the archive has %+v", ranges)
+		}
+	})
+}
+
+// A start removes the keys that a crash has left in temporary files, and no file of the operator.
+func TestUnfinishedCredentials(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	noError(t, openWith(t, db.Config{Data: dir}).Close(t.Context()))
+	remains := map[string]bool{"tls/ca.key.123.new": false, "admin.pem.45.new": false, "admin.pem.new": true}
+	for name := range remains {
+		noError(t, os.WriteFile(filepath.Join(dir, name), []byte("key"), 0o600))
+	}
+	openWith(t, db.Config{Data: dir})
+	for name, want := range remains {
+		if _, err := os.Stat(filepath.Join(dir, name)); (err == nil) != want {
+			t.Errorf("%s must remain: %t, but got %v", name, want, err)
+		}
 	}
 }

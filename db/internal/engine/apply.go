@@ -174,6 +174,9 @@ func (e *Engine) applyNext(
 // rollBack closes the writer after the error of a batch. It returns nil if another one must try the entries again.
 func (e *Engine) rollBack(h *txn.Hold, batch []model.Entry, err error) error {
 	err = h.Writer().Explain(err)
+	if files.Full(err) {
+		e.disk.RefillReserve() // while the batch still has its space, so that the next attempt finds more
+	}
 	h.Abandon()
 	if e.activity.Halted.Load() {
 		return model.ErrClosed

@@ -77,7 +77,7 @@ func (s *Set) revise(id model.DatabaseID, change func(*files.SetPosition)) {
 }
 
 // UseKeeper sets who is asked before files are replaced. It must precede the first entry and snapshot.
-func (s *Set) UseKeeper(k files.Keeper) { s.keeper, s.root.disk.Yield = k, k.Yield }
+func (s *Set) UseKeeper(k files.Keeper) { s.keeper = k }
 
 // announce tells the keeper that databases get other files. The caller must hold s.applying.
 func (s *Set) announce(cause files.Cause, index raft.Index, ids ...model.DatabaseID) {
@@ -110,7 +110,7 @@ func (s *Set) retain(id model.DatabaseID, chain model.Chain, received files.Gene
 	switch {
 	case err != nil, other == [sha256.Size]byte(own.Sum(nil)):
 		return err == nil, err
-	case s.root.disk.CheckRoom("copy", f.Bytes) != nil, files.CheckPages(s.root.lifetime.Load(), f.Conn) != nil:
+	case s.root.disk.MakeRoom("copy", f.Bytes) != nil, files.CheckPages(s.root.lifetime.Load(), f.Conn) != nil:
 		return false, nil
 	}
 	return true, s.carry(id, received)

@@ -112,8 +112,8 @@ func TestFullDiskEndsOnlyTheJob(t *testing.T) {
 	}
 }
 
-// A job that no longer grows still gives way when the disk has only its reserve left.
-func TestShrinkEndsLargeJobs(t *testing.T) {
+// A job that no longer grows still gives way when the disk has less than its reserve.
+func TestReserveEndsLargeJobs(t *testing.T) {
 	t.Parallel()
 	l, e := newLog(t), openEngine(t, Config{Reserve: 4 << 20})
 	var free atomic.Int64
@@ -124,8 +124,8 @@ func TestShrinkEndsLargeJobs(t *testing.T) {
 	large := snapshotOf(t, e) // all its pages are in the log
 	emptyLog(t, e)
 	small := snapshotOf(t, e)
-	free.Store(e.config.Reserve)
-	noError(t, e.set.Shrink())
+	free.Store(0)
+	e.disk.RefillReserve()
 	_, ended := bytesOf(large)
 	if _, err := bytesOf(small); err != nil || !files.Full(ended) {
 		t.Errorf("the small snapshot returns %v, and the large one %v", err, ended)

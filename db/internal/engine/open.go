@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"github.com/rsqld/rsqld/db/changes"
 	"github.com/rsqld/rsqld/db/internal/engine/checkpoint"
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -94,9 +93,7 @@ type fileOpener func(*txn.Hold) (*system.State, error)
 func (e *Engine) open(found files.Generation, changesDir string, openFile fileOpener) (err error) {
 	e.begin()
 	e.generation.Store(&found)
-	e.changes, err = changes.Open(changes.Config{
-		Dir: changesDir, MaxBytes: e.config.MaxChangesBytes, Logger: e.log, Guard: e.config.Guard,
-	})
+	e.changes, err = e.openFeed(changesDir)
 	if err != nil {
 		return err
 	}
@@ -206,7 +203,7 @@ func (e *Engine) openWriter(g files.Generation, isNew bool) (*writer.Writer, err
 		Database: e.id, Inherit: e.inherit, Clock: clock, Activity: &e.activity.Activity, Changes: e.changes,
 		Inserted: e.txns.NoteInsert, ResolveDoubt: e.resolveDoubt, Fault: e.config.ApplyFault, Steps: &e.steps,
 		WriteUpload: func(offset int64, content []byte) error {
-			if err := e.RoomForUpload(int64(len(content))); err != nil {
+			if err := e.disk.MakeRoom("file", int64(len(content))); err != nil {
 				return model.OfEnvironment(err)
 			}
 			return model.OfEnvironment(g.Upload().WritePart(e.config.Files, offset, content))

@@ -103,6 +103,7 @@ func OpenSet(config Config) (_ *Set, err error) {
 	if l != nil {
 		s.checkDefault()
 	}
+	s.root.disk.Holders.Set(files.ChangeFeeds, feedHolder{s})
 	s.working.Go(func() { s.open.run(s.stop) })
 	s.working.Go(s.keepDurable)
 	return s, nil
@@ -255,6 +256,7 @@ func (s *Set) Awake() []*Engine { return append([]*Engine{s.root}, s.open.engine
 func (s *Set) retire(id model.DatabaseID, remove bool) {
 	e, files := s.engine(id), s.files()
 	s.engines.Delete(id)
+	s.root.feeds.forget(id)
 	s.outages.end(id)
 	if e != nil {
 		close(e.dropped)

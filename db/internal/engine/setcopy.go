@@ -73,7 +73,7 @@ type IncomingCopy struct {
 
 // ReceiveCopy creates the file for a copy with a size. The caller must close the result.
 func (s *Set) ReceiveCopy(bytes int64) (*IncomingCopy, error) {
-	if err := s.root.disk.CheckRoom("copy", bytes); err != nil {
+	if err := s.root.disk.MakeRoom("copy", bytes); err != nil {
 		return nil, err
 	}
 	file, err := s.root.disk.CreateTemp()

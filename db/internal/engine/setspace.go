@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -31,10 +32,11 @@ func (s *Set) Written() int64 { return s.root.writtenByAll.Load() }
 // Owed returns the bytes by which the files of the databases must still grow, for pages in their write-ahead logs.
 func (s *Set) Owed() int64 { return s.root.disk.Owed() }
 
-// Shrink calls Engine.Shrink for each open database. Closing has shrunk the others. On a full disk, it also ends the
-// checks, backups and snapshots that keep many changed pages.
+// DiskOf returns the space of the node that has the databases.
+func DiskOf(s *Set) *files.Disk { return s.root.disk }
+
+// Shrink calls Engine.Shrink for each open database. Closing has shrunk the others.
 func (s *Set) Shrink() (err error) {
-	s.root.disk.TrimScratches()
 	for _, e := range s.Awake() {
 		if e.rehearsals.Current() == nil { // the others must not wait for it
 			err = errors.Join(err, e.Shrink())

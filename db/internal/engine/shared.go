@@ -25,6 +25,7 @@ type shared struct {
 	rehearsalTurns *share.Pool
 	rehearsed      rehearsal.Counts
 
+	feeds    feeds
 	activity activity
 	doubts   doubts
 	verdicts verdict.Book
@@ -40,6 +41,7 @@ func newShared(c Config) *shared {
 	d := &files.Disk{
 		Dir: c.Dir, SnapshotDir: c.SnapshotDir, Reserve: c.Reserve, FreeSpace: files.FreeSpace, Guard: c.Guard,
 	}
+	d.Holders.Set(files.FrozenViews, files.Views{Disk: d})
 	limits := read.NewLimits(c.MaxReaders, cmp.Or(c.MaxTempBytes, DefaultMaxTempBytes), d, c.Memory, c.ReaderTimeout)
 	return &shared{
 		limits: limits, disk: d, trials: share.New(share.Trials, maxTrials),

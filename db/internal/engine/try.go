@@ -29,8 +29,12 @@ const maxTrials = 2
 func (e *Engine) Try(ctx context.Context, c *commandpb.Command) (t *writer.Trial, err error) {
 	for {
 		t, err = e.try(ctx, c)
-		if !errors.Is(err, model.ErrSwitched) {
+		switch {
+		case errors.Is(err, model.ErrSwitched):
+		case !errors.Is(err, files.ErrTrialSpace):
 			return t, err
+		case !e.room.Widen():
+			return t, fmt.Errorf("%w%s", err, e.disk.UsageClause())
 		}
 	}
 }

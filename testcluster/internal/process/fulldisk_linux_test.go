@@ -27,21 +27,27 @@ func smallTrioWith(t *testing.T, args []string, mebibytes ...int) []*Process {
 	for i, p := range nodes {
 		p.onSmallDisk(mebibytes[min(i, len(mebibytes)-1)])
 	}
-	nodes[0].Launch()
-	for _, name := range []string{"admin.pem", "join-token"} { // the clients and the other nodes do not see the small disk
-		path := filepath.Join(nodes[0].Data, name)
-		nodes[0].eventually("to write "+name, func(context.Context) error {
-			content, err := os.ReadFile(nodes[0].inside(path))
-			return errors.Join(err, os.WriteFile(path, content, 0o600))
-		})
-	}
-	nodes[0].Await()
+	nodes[0].foundOnSmallDisk()
 	for _, p := range nodes[1:] {
 		p.Joins(nodes[0], nodes[0]).Start()
 	}
 	AwaitVoters(t, 3, nodes...)
 	nodes[0].Exec("create table t(id integer primary key, b)")
 	return nodes
+}
+
+// foundOnSmallDisk starts the first node of a cluster after onSmallDisk.
+func (p *Process) foundOnSmallDisk() {
+	p.t.Helper()
+	p.Launch()
+	for _, name := range []string{"admin.pem", "join-token"} { // clients and other nodes do not see the small disk
+		path := filepath.Join(p.Data, name)
+		p.eventually("to write "+name, func(context.Context) error {
+			content, err := os.ReadFile(p.inside(path))
+			return errors.Join(err, os.WriteFile(path, content, 0o600))
+		})
+	}
+	p.Await()
 }
 
 // writeUntilFull repeats a statement until it fails, which must be because of the disk.

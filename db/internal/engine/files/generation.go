@@ -66,15 +66,7 @@ func (g Generation) Path() string { return filepath.Join(g.Dir, g.Name()) }
 func (g Generation) File() string { return filepath.Join(g.Path(), FileName) }
 
 // Size returns the size of the database file and its write-ahead log in bytes.
-func (g Generation) Size() (size int64) {
-	for _, suffix := range []string{"", "-wal"} {
-		// A missing file has no bytes. Other errors are reported by the next use of the file.
-		if file, err := os.Stat(g.File() + suffix); err == nil {
-			size += file.Size()
-		}
-	}
-	return size
-}
+func (g Generation) Size() (size int64) { return DatabaseBytes(g.File()) }
 
 // FindGeneration returns the current generation. If there is no pointer, isNew is true and g is the first generation,
 // which may be missing or incomplete. The caller must then create it and call Commit.

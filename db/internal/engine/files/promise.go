@@ -29,7 +29,11 @@ func (d *Disk) Promise(file string, size int64) {
 // WriteCopy copies so many bytes to a file in SnapshotDir, unless they would fill the disk. What it has yet to write is
 // no longer free for writes and other copies.
 func (d *Disk) WriteCopy(to io.Writer, from io.ReaderAt, size int64) error {
-	if err := d.claim(size); err != nil {
+	err := d.claim(size)
+	if err != nil && d.Holders.Await() {
+		err = d.claim(size)
+	}
+	if err != nil {
 		return err
 	}
 	left, buffer := size, make([]byte, min(size, snapshot.ChunkSize))
@@ -51,7 +55,7 @@ func (d *Disk) WriteCopy(to io.Writer, from io.ReaderAt, size int64) error {
 func (d *Disk) claim(bytes int64) error {
 	d.claiming.Lock()
 	defer d.claiming.Unlock()
-	err := d.checkRoomIn(d.SnapshotDir, "copy", bytes)
+	err := d.makeRoomIn(d.SnapshotDir, "copy", bytes)
 	if err == nil {
 		d.claimed.Add(bytes)
 	}

@@ -66,8 +66,6 @@ type Keeper interface {
 	// Trusts reports whether a node's own file of a database may remain if a snapshot has the same entries.
 	Trusts(model.DatabaseID) bool
 	Replacing(Replacement)
-	// Yield frees so many bytes of the files that it has kept, if it can spare them, and reports whether it has.
-	Yield(bytes int64) bool
 }
 
 // maxLaterKept is the number of files that Keep retains for a name, beside the first one.

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 )
@@ -36,14 +35,14 @@ type Scratch struct {
 	// file is nil while it is empty, and after an error.
 	file *os.File
 	size int64
-	// links contains the names that keep the files of its databases.
-	links []string
+	// links contains the names that keep the files of its databases, each with the path of its database.
+	links map[string]string
 	err   error
 }
 
 // NewScratch returns an empty Scratch, which the caller must close.
 func (d *Disk) NewScratch() *Scratch {
-	s := &Scratch{disk: d}
+	s := &Scratch{disk: d, links: make(map[string]string)}
 	d.scratches.Store(s, nil)
 	return s
 }
@@ -51,32 +50,28 @@ func (d *Disk) NewScratch() *Scratch {
 // EndScratches makes all jobs that have a Scratch fail, and frees their space.
 func (d *Disk) EndScratches(why error) {
 	for key := range d.scratches.Range {
-		s := key.(*Scratch)
-		s.mu.Lock()
-		s.fail(why)
-		s.mu.Unlock()
+		key.(*Scratch).end(why)
 	}
 }
 
-// TrimScratches ends the jobs whose Scratch is large, if the disk has only its reserve left. Writes are refused then,
-// so the Scratch would not notice that by itself.
-func (d *Disk) TrimScratches() {
-	for key := range d.scratches.Range {
-		s := key.(*Scratch)
-		s.mu.Lock()
-		if err := s.checkRoom(0); err != nil {
-			s.fail(err)
-		}
-		s.mu.Unlock()
-	}
+func (s *Scratch) end(why error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.fail(why)
 }
 
-// checkRoom returns an error if the disk is too full for the Scratch and so many further bytes. The caller holds s.mu.
-func (s *Scratch) checkRoom(bytes int64) error {
-	if s.size <= s.disk.Reserve/scratchShare {
+// isLarge reports whether the Scratch has more than its share of the reserve. The caller holds s.mu.
+func (s *Scratch) isLarge() bool { return s.size > s.disk.Reserve/scratchShare }
+
+// makeRoom returns an error if the disk is too full for the Scratch and so many further bytes. Only the holders before
+// the frozen views give way. The caller holds s.mu, for which Holders.Release may be waiting.
+func (s *Scratch) makeRoom(bytes int64) error {
+	if !s.isLarge() {
 		return nil
 	}
-	return s.disk.CheckRoom("copy of the pages that changed meanwhile", bytes+scratchStep)
+	d := s.disk
+	releaseIfEnough(d.Holders.before(FrozenViews), d.missing(d.Dir, bytes+scratchStep+d.Reserve))
+	return d.CheckRoom("copy of the pages that changed meanwhile", bytes+scratchStep)
 }
 
 // linkNumber makes the names of links unique within the process.
@@ -94,7 +89,7 @@ func (s *Scratch) link(path string) (name string, isLinked bool) {
 	if os.MkdirAll(s.disk.SnapshotDir, directoryPerm) != nil || os.Link(path, name) != nil {
 		return name, false // some file systems have no links
 	}
-	s.links = append(s.links, name)
+	s.links[name] = path
 	return name, true
 }
 
@@ -102,8 +97,8 @@ func (s *Scratch) link(path string) (name string, isLinked bool) {
 func (s *Scratch) unlink(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if i := slices.Index(s.links, name); i >= 0 && os.Remove(name) == nil {
-		s.links = slices.Delete(s.links, i, i+1)
+	if s.links[name] != "" && os.Remove(name) == nil {
+		delete(s.links, name)
 	}
 }
 
@@ -149,7 +144,7 @@ func (s *Scratch) grow(bytes int64) (offset int64, _ *os.File, _ error) {
 	case s.size > maxScratch:
 		err = fmt.Errorf("%w: more than %d bytes have changed meanwhile", ErrBackupSpace, int64(maxScratch))
 	case offset/scratchStep != s.size/scratchStep:
-		err = s.checkRoom(bytes)
+		err = s.makeRoom(bytes)
 	}
 	if err == nil && s.file == nil {
 		s.file, err = s.create()
@@ -196,7 +191,7 @@ func (s *Scratch) fail(why error) error {
 }
 
 func (s *Scratch) remove() (err error) {
-	for _, name := range s.links {
+	for name := range s.links {
 		err = errors.Join(err, RemoveIfExists(name))
 	}
 	if s.file != nil {

@@ -47,11 +47,13 @@ type Disk struct {
 	Reserve int64
 	// FreeSpace returns the free bytes in a directory. Tests replace it.
 	FreeSpace func(dir string) (int64, error)
-	// Yield is Keeper.Yield, or nil.
-	Yield func(bytes int64) bool
+	// Holders give space back.
+	Holders Holders
 	// Guard is asked before files are created. It may be nil.
 	Guard Guard
 
+	// usage is the argument of SetUsage, or nil.
+	usage    atomic.Pointer[func() string]
 	promises promises
 	// claiming is held while a copy claims its space.
 	claiming sync.Mutex
@@ -62,25 +64,69 @@ type Disk struct {
 }
 
 // Free returns the free bytes beside the databases that will remain after all checkpoints.
-func (d *Disk) Free() (int64, error) {
+func (d *Disk) Free() (int64, error) { return d.freeIn(d.Dir) }
+
+func (d *Disk) freeIn(dir string) (int64, error) {
 	owed := d.Owed() // first, so that what a running checkpoint writes is counted twice instead of not at all
-	free, err := d.FreeSpace(d.Dir)
+	free, err := d.FreeSpace(dir)
 	return max(0, free-owed), err
 }
 
+// missing returns by how much the free space in a directory is less than so many bytes, or 0 if it is unknown.
+func (d *Disk) missing(dir string, bytes int64) int64 {
+	free, err := d.freeIn(dir)
+	if err != nil {
+		return 0
+	}
+	return bytes - free
+}
+
+// Provide lets the holders release what is missing for so many free bytes, and returns the free bytes afterwards.
+func (d *Disk) Provide(bytes int64) (free int64, err error) { return d.provideIn(d.Dir, bytes) }
+
+func (d *Disk) provideIn(dir string, bytes int64) (int64, error) {
+	if free, err := d.freeIn(dir); err != nil || free >= bytes {
+		return free, err
+	}
+	d.Holders.Release(func() int64 { return d.missing(dir, bytes) })
+	return d.freeIn(dir)
+}
+
+// RefillReserve lets the holders release what they have of the reserve.
+func (d *Disk) RefillReserve() { d.Holders.Refill(func() int64 { return d.missing(d.Dir, d.Reserve) }) }
+
 // CheckRoom returns an error if a file of this size beside the databases would fill the disk. The error calls the file
-// what.
+// what. It releases nothing.
 func (d *Disk) CheckRoom(what string, bytes int64) error { return d.checkRoomIn(d.Dir, what, bytes) }
 
+// MakeRoom lets the holders release the space for a file, and returns the error of CheckRoom if it is not free at once.
+func (d *Disk) MakeRoom(what string, bytes int64) error { return d.makeRoomIn(d.Dir, what, bytes) }
+
+func (d *Disk) makeRoomIn(dir, what string, bytes int64) error {
+	if free, err := d.provideIn(dir, bytes+d.Reserve); err != nil || free >= bytes+d.Reserve {
+		return err
+	}
+	return d.checkRoomIn(dir, what, bytes)
+}
+
 func (d *Disk) checkRoomIn(dir, what string, bytes int64) error {
-	owed := d.Owed()
-	free, err := d.FreeSpace(dir)
-	free = max(0, free-owed)
-	if missing := bytes + d.Reserve - free; err == nil && missing > 0 && (d.Yield == nil || !d.Yield(missing)) {
-		err = fmt.Errorf("%w: %d MiB are free in %s, and the %s takes %d MiB and leaves %d", ErrBackupSpace,
-			free>>20, dir, what, bytes>>20, d.Reserve>>20)
+	free, err := d.freeIn(dir)
+	if err == nil && free < bytes+d.Reserve {
+		err = fmt.Errorf("%w: %d MiB are free in %s, and the %s takes %d MiB and leaves %d%s", ErrBackupSpace,
+			free>>20, dir, what, bytes>>20, d.Reserve>>20, d.UsageClause())
 	}
 	return err
+}
+
+// SetUsage sets the function that lists what takes the space. It must not wait for a writer.
+func (d *Disk) SetUsage(list func() string) { d.usage.Store(&list) }
+
+// UsageClause returns the end of an error that names what takes the space. It is empty outside of a node.
+func (d *Disk) UsageClause() string {
+	if list := d.usage.Load(); list != nil {
+		return "; the disk holds " + (*list)()
+	}
+	return ""
 }
 
 // TempDir returns the directory of the temporary files of SQLite and of the rows of transactions.
@@ -103,4 +149,14 @@ func (d *Disk) EmptyTempDir() error {
 		return fmt.Errorf("creating the directory of temporary files: %w", err)
 	}
 	return nil
+}
+
+// DatabaseBytes returns the size of a database file and its write-ahead log, as far as they exist.
+func DatabaseBytes(path string) (bytes int64) {
+	for _, name := range []string{path, path + "-wal"} {
+		if info, err := os.Stat(name); err == nil {
+			bytes += info.Size()
+		}
+	}
+	return bytes
 }

@@ -45,8 +45,8 @@ func (t *TempSpace) Take(bytes int64) error {
 	}
 	free, err := d.Free()
 	if err == nil && free < bytes+d.Reserve {
-		err = fmt.Errorf("%w: %d MiB are free in %s, and %d have to remain",
-			files.ErrTempSpace, free>>20, d.Dir, d.Reserve>>20)
+		err = fmt.Errorf("%w: %d MiB are free in %s, and %d have to remain%s",
+			files.ErrTempSpace, free>>20, d.Dir, d.Reserve>>20, d.UsageClause())
 	}
 	if err != nil {
 		t.Free(bytes)

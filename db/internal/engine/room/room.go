@@ -106,18 +106,36 @@ func (r *Room) CheckCommit(conn *sqlite.Conn) error {
 	return err
 }
 
-// fit returns an error unless so many bytes are free.
+// fit returns an error unless so many bytes are free, or can be released at once.
 func (r *Room) fit(bytes int64, usesReserve bool) error {
 	reserve := r.Disk.Reserve
 	if usesReserve {
 		reserve = 0
 	}
-	// A node that cannot learn its space logs that.
-	if free, err := r.Disk.Free(); err == nil && free-reserve < bytes {
-		return fmt.Errorf("%w: it needs at least %d MiB more, but %d MiB are free, of which %d are reserved "+
-			"(limit disk.reserve)", files.ErrTrialSpace, bytes>>20+1, free>>20, reserve>>20)
+	free, err := r.Disk.Provide(bytes + reserve)
+	if err != nil || free-reserve >= bytes { // a node that cannot learn its space logs that
+		return nil
 	}
-	return nil
+	reserved := ""
+	if reserve > 0 {
+		reserved = fmt.Sprintf(", of which %d are reserved (limit disk.reserve)", reserve>>20)
+	}
+	return fmt.Errorf("%w: it needs at least %d MiB more, but %d MiB are free%s%s",
+		files.ErrTrialSpace, bytes>>20+1, free>>20, reserved, r.Disk.UsageClause())
+}
+
+// Widen releases space after a trial has exceeded its TrialLimit, and reports whether the next one has more.
+func (r *Room) Widen() bool {
+	free, err := r.Disk.Free()
+	if err != nil {
+		return false
+	}
+	wanted := free + free/4 + leastChecked
+	free, err = r.Disk.Provide(wanted)
+	if free < wanted && r.Disk.Holders.Await() {
+		free, err = r.Disk.Provide(wanted)
+	}
+	return err == nil && free >= wanted
 }
 
 // TrialLimit returns the bytes of pages that a trial may change, and the error for more. A trial only measures the Need

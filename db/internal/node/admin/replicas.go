@@ -106,6 +106,15 @@ func (c *caller) extent(context.Context, raft.Term, []string) (*session.Table, *
 	return rows.Encode(heal.Extent{Applied: applied, Bytes: bytes, Sends: fits && ad.replica.ApplyErr() == nil}), nil
 }
 
+// release implements the verb by which the leader asks for a number of free bytes on this node's disk.
+func (c *caller) release(_ context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
+	free, err := strconv.ParseUint(args[0], 10, 62)
+	if err != nil {
+		return nil, fault.Protocol("%.40q is not a size in bytes", args[0])
+	}
+	return rows.Encode(c.admin.disk.Release(int64(free))), nil
+}
+
 // copyDatabase implements the verb by which a peer requests the named database with an ID, as of an index or a later one. The
 // first result is its last entry and its size, and the second one its pieces. See heal.Repairer.
 func (c *caller) copyDatabase(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {

@@ -18,15 +18,15 @@ const (
 	reportPoll = 50 * time.Millisecond
 )
 
-// AwaitFileSpace returns an error if a connected member has too little space for a new file of this size. It waits for newer
-// reports before it names a peer, because a user who has just freed space there repeats the command at once.
+// AwaitFileSpace returns an error if a connected voter has too little space for a new file of this size. A full learner
+// only falls behind, as after any other write. It waits for newer reports before it names a peer, because a user who
+// has just freed space there repeats the command at once.
 func (m *Monitor) AwaitFileSpace(ctx context.Context, size uint64) *fault.Error {
-	m.Check()
 	if failed := m.checkFileSpace(size, m.self.Node); failed != nil {
 		return failed
 	}
 	for since := time.Now(); ; {
-		failed := m.checkFileSpace(size, m.replica.Status().Configuration.Members()...)
+		failed := m.checkFileSpace(size, m.replica.Status().Configuration.Voters...)
 		if failed == nil || time.Since(since) > reportDelay {
 			return failed
 		}
@@ -44,8 +44,8 @@ func (m *Monitor) checkFileSpace(size uint64, members ...raft.ID) *fault.Error {
 		if s := m.SpaceOf(id); s.Free > 0 && s.Free < size+s.Reserve {
 			roundedUp := size + 1<<20 - 1
 			return &fault.Error{Class: sqlpb.Class_CLASS_DISK_FULL, Code: fault.CodeFull, Extended: fault.CodeFull, Unchanged: true, Message: fmt.Sprintf(
-				fault.FullText+"the file has %s, but node %d has %s free and reserves %s (limit disk.reserve); free space on its disk, or remove the node",
-				SizeText(roundedUp), id, SizeText(s.Free), SizeText(s.Reserve))}
+				fault.FullText+"the file has %s, but %s; free space on its disk, or remove the node",
+				SizeText(roundedUp), m.describe(id, s))}
 		}
 	}
 	return nil

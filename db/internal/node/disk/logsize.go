@@ -2,7 +2,7 @@ package disk
 
 // The Raft log of a node is short while all members are present. For a member that is away it grows, because entries
 // cost far less than a snapshot of a large database. Every node keeps them, since any may lead when the member returns.
-// A member does not depend on these entries, so they take only space that nothing else needs.
+// A member does not depend on these entries, so they give way when their space is needed (ExtraLog).
 
 const (
 	// limitShare divides the size of the databases to give the default limit of the log, if that is the larger one.
@@ -22,26 +22,27 @@ type LogPolicy struct {
 	// Least applies to small databases and full disks. Most contains the largest values that the node can afford; a
 	// size that the operator has set is equal in both.
 	Least, Most LogSizes
-	// Reserve is db.Config.DiskReserve.
-	Reserve int64
 }
 
 // LogFacts describe a node at one moment.
 type LogFacts struct {
-	// Data and Log are the sizes of the databases and of the log, and Free is the free space beside them.
-	Data, Log, Free int64
+	// Data is the size of the databases.
+	Data int64
+	// IsYielding reports whether something else needs the space.
+	IsYielding bool
 	// IsMemberAway reports whether a member is not connected, or has only just returned.
 	IsMemberAway bool
 }
 
-// Sizes returns the sizes that apply now. Beyond Least, the log leaves room for a copy of the databases, and never
-// makes the disk short (IsShort).
+// Sizes returns the sizes that apply now.
 func (p LogPolicy) Sizes(f LogFacts) LogSizes {
-	spare := f.Log + f.Free - f.Data - 3*p.Reserve
 	s := p.Least
-	s.Limit = max(s.Limit, min(f.Data/limitShare, spare, p.Most.Limit))
+	if f.IsYielding {
+		return s
+	}
+	s.Limit = max(s.Limit, min(f.Data/limitShare, p.Most.Limit))
 	if f.IsMemberAway {
-		s.Keep = max(s.Keep, min(f.Data*replayFactor, spare, p.Most.Keep))
+		s.Keep = max(s.Keep, min(f.Data*replayFactor, p.Most.Keep))
 	}
 	return s
 }

@@ -5,27 +5,25 @@ import "testing"
 func TestLogSizes(t *testing.T) {
 	const mib, gib = 1 << 20, 1 << 30
 	least := LogSizes{Keep: 64 * mib, Limit: gib}
-	defaults := LogPolicy{Least: least, Most: LogSizes{Keep: 16 * gib, Limit: 16 * gib}, Reserve: gib}
-	fixed := LogPolicy{Least: least, Most: least, Reserve: gib}
+	defaults := LogPolicy{Least: least, Most: LogSizes{Keep: 16 * gib, Limit: 16 * gib}}
+	fixed := LogPolicy{Least: least, Most: least}
 	for _, c := range []struct {
 		name   string
 		policy LogPolicy
 		facts  LogFacts
 		want   LogSizes
 	}{
-		{"all present", defaults, LogFacts{Data: 5 * gib, Free: 100 * gib}, least},
+		{"all present", defaults, LogFacts{Data: 5 * gib}, least},
 		{"a snapshot of little data is faster", defaults,
-			LogFacts{Data: mib, Free: 100 * gib, IsMemberAway: true}, least},
+			LogFacts{Data: mib, IsMemberAway: true}, least},
 		{"a member is away", defaults,
-			LogFacts{Data: 2 * gib, Free: 100 * gib, IsMemberAway: true}, LogSizes{8 * gib, gib}},
+			LogFacts{Data: 2 * gib, IsMemberAway: true}, LogSizes{8 * gib, gib}},
 		{"the limit follows the data", defaults,
-			LogFacts{Data: 100 * gib, Free: 200 * gib}, LogSizes{64 * mib, 10 * gib}},
+			LogFacts{Data: 100 * gib}, LogSizes{64 * mib, 10 * gib}},
 		{"the most that the node can afford", defaults,
-			LogFacts{Data: 900 * gib, Free: 2000 * gib, IsMemberAway: true}, LogSizes{16 * gib, 16 * gib}},
-		{"a copy of the data must fit", defaults,
-			LogFacts{Data: 100 * gib, Log: 8 * gib, Free: 99 * gib, IsMemberAway: true}, LogSizes{4 * gib, 4 * gib}},
-		{"a short disk", defaults, LogFacts{Data: 100 * gib, Log: 8 * gib, Free: gib, IsMemberAway: true}, least},
-		{"flags", fixed, LogFacts{Data: 100 * gib, Free: 200 * gib, IsMemberAway: true}, least},
+			LogFacts{Data: 900 * gib, IsMemberAway: true}, LogSizes{16 * gib, 16 * gib}},
+		{"the space is needed", defaults, LogFacts{Data: 100 * gib, IsYielding: true, IsMemberAway: true}, least},
+		{"flags", fixed, LogFacts{Data: 100 * gib, IsMemberAway: true}, least},
 	} {
 		if got := c.policy.Sizes(c.facts); got != c.want {
 			t.Errorf("%s: %+v, want %+v", c.name, got, c.want)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync"
+	"time"
 
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/internal/engine"
@@ -40,10 +42,16 @@ type Monitor struct {
 	volume        *Volume
 
 	diskReserve int64
+
+	// lackingSince is when KeepReserve has first found too little space, or zero.
+	lackingSince time.Time
+	// usages contains the newest Released.Usage of each peer, by its ID.
+	usages sync.Map
 }
 
 // New returns a Monitor. It starts no goroutine.
 func New(c Config) *Monitor {
+	engine.DiskOf(c.Databases).SetUsage(c.Volume.Usage)
 	return &Monitor{
 		databases: c.Databases, endpoint: c.Endpoint, log: c.Log, replica: c.Replica, self: c.Self, space: c.Space,
 		updateFitness: c.UpdateFitness, volume: c.Volume, diskReserve: c.DiskReserve,
@@ -66,15 +74,6 @@ func (m *Monitor) SpaceOf(id raft.ID) wire.Space {
 		return afterUsing(heard, s.backlog(raft.Index(heard.Applied)))
 	}
 	return UnknownSpace // the first report is on the way
-}
-
-// Free returns the free bytes of this node after all checkpoints, or 0 if they are unknown.
-func (m *Monitor) Free() int64 {
-	free, _, err := m.volume.Space()
-	if err != nil {
-		return 0 // Check reports it
-	}
-	return max(0, free-m.databases.Owed())
 }
 
 // Check updates the space of this node, and reports changes to the peers and in the log.

@@ -37,12 +37,15 @@ var levelMessages = map[spaceLevel]string{
 	noSpace:     "disk full: only deletions and administration may use the reserve",
 }
 
+// marginShare divides the reserve to give the space beyond it that a node needs to leave a level.
+const marginShare = 4
+
 // levelOf returns the level of a node whose previous level is known. A node leaves a level only when it has a quarter of
 // the reserve more than required, so that the level does not change with each write.
 func levelOf(s wire.Space, previous spaceLevel) spaceLevel {
 	margin := func(level spaceLevel) uint64 {
 		if previous >= level {
-			return s.Reserve / 4
+			return s.Reserve / marginShare
 		}
 		return 0
 	}

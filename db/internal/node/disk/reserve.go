@@ -1,7 +1,6 @@
 package disk
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
@@ -92,6 +91,17 @@ func Fits(s wire.Space, bytes uint64, usesReserve bool) bool {
 	return demand{bytes, usesReserve}.fits(s)
 }
 
+// Tightest returns the space for deletions on the fullest member among those that have at least so many bytes for them.
+// It is 0 if there is no such member.
+func (m *Monitor) Tightest(least uint64) (bytes uint64) {
+	for _, id := range m.replica.Status().Configuration.Members() {
+		if s := m.SpaceOf(id); Fits(s, least, true) && (bytes == 0 || s.Free-DeleteBytes < bytes) {
+			bytes = s.Free - DeleteBytes
+		}
+	}
+	return bytes
+}
+
 // CheckSpace returns an error if too few voters have disk space for a command that writes about so many bytes. reserved
 // reports whether the command uses the reserve.
 func (m *Monitor) CheckSpace(c *commandpb.Command, bytes uint64) (reserved bool, failed *fault.Error) {
@@ -115,7 +125,7 @@ func (m *Monitor) fullVoters(d demand) string {
 	text := ""
 	for _, id := range m.replica.Status().Configuration.Voters {
 		if s := m.SpaceOf(id); s.Free > 0 && !d.fits(s) {
-			text += fmt.Sprintf(", node %d has %s free and reserves %s (limit disk.reserve)", id, SizeText(s.Free), SizeText(s.Reserve))
+			text += "; " + m.describe(id, s)
 		}
 	}
 	return text

@@ -21,7 +21,8 @@ type VolumeConfig struct {
 
 // Volume is the file system of a data directory. It can be used before the database is open.
 type Volume struct {
-	dir *datadir.Dir
+	dir   *datadir.Dir
+	usage usage
 
 	diskSpace func() (free int64, size int64, err error)
 }
@@ -47,6 +48,27 @@ func (v *Volume) Space() (free, size int64, err error) {
 		free, size, err = min(free, f), min(size, s), errors.Join(err, failed)
 	}
 	return free, size, err
+}
+
+// missing returns by how much the free space is less than so many bytes, or 0 if it is unknown.
+func (v *Volume) missing(bytes int64) int64 {
+	free, _, err := v.Space()
+	if err != nil {
+		return 0 // Monitor.Check reports it
+	}
+	return bytes - free
+}
+
+// Provide lets the holders release what is missing for so many free bytes, and waits for it. Its result is that of
+// files.Holders.Await.
+func (v *Volume) Provide(holders *files.Holders, bytes int64) (wasDelayed bool) {
+	missing := func() int64 { return v.missing(bytes) }
+	holders.Release(missing)
+	if !holders.Await() {
+		return false
+	}
+	holders.Release(missing) // the log may have freed less than it has estimated
+	return true
 }
 
 // LacksSpace reports whether a full disk caused an error of this node. SQLite reports some of these errors differently, such

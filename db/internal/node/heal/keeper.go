@@ -65,6 +65,7 @@ func NewKeeper(c KeeperConfig) *Keeper {
 		}
 	})
 	c.Databases.UseKeeper(k)
+	engine.DiskOf(c.Databases).Holders.Set(files.ReplacedFiles, k)
 	return k
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/disk"
 	"github.com/rsqld/rsqld/db/internal/node/task"
@@ -80,10 +81,11 @@ const (
 	fitsNot
 )
 
-// fitOf returns how so many bytes of a snapshot fit on this node's disk. Replaced files yield before its rows do.
+// fitOf returns how so many bytes of a snapshot fit on this node's disk. All holders yield before its rows do.
 func (hl *Healer) fitOf(bytes int64) snapshotFit {
+	hl.volume.Provide(&engine.DiskOf(hl.databases).Holders, bytes+disk.DeleteBytes)
 	switch free, _, unknown := hl.volume.Space(); {
-	case unknown != nil, free >= bytes+disk.DeleteBytes, hl.keeper.Yield(bytes + disk.DeleteBytes - free):
+	case unknown != nil, free >= bytes+disk.DeleteBytes:
 		return fitsBeside
 	case hl.keeper.History.hasDispute(): // its rows may be the only right ones
 	case free+hl.databases.Size() >= bytes+max(disk.DeleteBytes, hl.diskReserve/2):
@@ -117,8 +119,8 @@ func (hl *Healer) makeRoom(ctx context.Context, bytes int64) error {
 	case fitsBeside:
 		return nil
 	case fitsNot:
-		return fmt.Errorf("the disk of node %d has no space for %s of a snapshot; delete rows, or free space on the disk",
-			hl.self.Node, disk.SizeText(uint64(bytes)))
+		return fmt.Errorf("the disk of node %d has no space for %s of a snapshot; delete rows and run VACUUM, "+
+			"or free space on the disk, which holds %s", hl.self.Node, disk.SizeText(uint64(bytes)), hl.volume.Usage())
 	}
 	applied, c := hl.databases.Applied(), hl.replica.Status().Configuration
 	if !mayDropRows(hl.self.Node, applied, c, hl.askExtents(ctx, c)) {

@@ -10,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/snapshot"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/peerpb"
@@ -29,7 +30,16 @@ func (hl *Healer) SendSnapshot(ctx context.Context, to raft.ID, content raft.Sna
 	tally, err := hl.endpoint.SendSnapshot(ctx, to, manifest, image.Source())
 	hl.log.Info("the transfer of a snapshot ended", "node", hl.self.Node, "peer", to, "index", manifest.Applied.GetIndex(),
 		"bytes", manifest.Size, "differing", tally.Content, "wire", tally.Wire, "whole", err == nil, "dur", time.Since(began))
+	if errors.Is(err, transport.ErrSnapshotRefused) && hl.hasShrunkSince(image) {
+		return fmt.Errorf("%w; %w, because the databases have shrunk", err, replica.ErrSnapshotObsolete)
+	}
 	return err
+}
+
+// hasShrunkSince reports whether a new snapshot would be smaller than an image, so that a peer may have space for it.
+func (hl *Healer) hasShrunkSince(image *snapshot.Image) bool {
+	bytes, _, unknown := hl.databases.SnapshotSize()
+	return unknown == nil && bytes+snapshot.ChunkSize < image.Meta().Size
 }
 
 // discardObsolete removes the received parts of a snapshot if this node has applied the log beyond it.

@@ -1,31 +1,45 @@
 package heal
 
 import (
-	"os"
 	"slices"
 
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 )
 
-// Yield implements files.Keeper. It deletes the oldest files of replacedDir that are no longer evidence, but only if
-// that frees enough.
-func (k *Keeper) Yield(bytes int64) (hasFreed bool) {
-	var chosen []string
-	r := k.History.current.Load()
+// expendable yields the files of replacedDir that are no longer evidence with their sizes, the oldest first.
+func (k *Keeper) expendable(yield func(kept string, bytes int64) bool) {
+	r, seen := k.History.current.Load(), make(map[string]bool)
 	for _, in := range r.Incidents {
-		if bytes <= 0 || in.Kept == "" || slices.Contains(chosen, in.Kept) || r.needs(in.Kept) {
+		if in.Kept == "" || seen[in.Kept] || r.needs(in.Kept) {
 			continue
 		}
-		if info, err := os.Stat(k.Dir.File(in.Kept)); err == nil { // the operator may have deleted it
-			chosen, bytes = append(chosen, in.Kept), bytes-info.Size()
+		seen[in.Kept] = true
+		// The operator may have deleted it.
+		if bytes := files.DatabaseBytes(k.Dir.File(in.Kept)); bytes > 0 && !yield(in.Kept, bytes) {
+			return
 		}
 	}
-	if bytes > 0 {
-		return false
+}
+
+// Spare implements files.Holder.
+func (k *Keeper) Spare() (bytes int64) {
+	for _, size := range k.expendable {
+		bytes += size
+	}
+	return bytes
+}
+
+// Release implements files.Holder.
+func (k *Keeper) Release(bytes int64) {
+	var chosen []string
+	for kept, size := range k.expendable {
+		if bytes > 0 {
+			chosen, bytes = append(chosen, kept), bytes-size
+		}
 	}
 	for _, kept := range chosen {
 		files.RemoveDatabase(k.Dir.File(kept))
-		k.Log.Warn("deleted a replaced database to make room for a copy; a consistency check has confirmed its healing",
+		k.Log.Warn("deleted a replaced database to make room; a consistency check has confirmed its healing",
 			"node", k.Self, "file", k.Dir.File(kept))
 	}
 	k.History.change(func(r *records) {
@@ -35,7 +49,6 @@ func (k *Keeper) Yield(bytes int64) (hasFreed bool) {
 			}
 		}
 	})
-	return true
 }
 
 // needs reports whether a kept file may contain rows that exist nowhere else. That is so until a check has confirmed

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 )
 
 func TestReplacedFilesYield(t *testing.T) {
@@ -32,7 +33,10 @@ func TestReplacedFilesYield(t *testing.T) {
 		if err := os.WriteFile(dir.File("old.sqlite"), make([]byte, size), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		yields := k.Yield(c.wanted)
+		var holders files.Holders
+		holders.Set(files.ReplacedFiles, k)
+		yields := k.Spare() >= c.wanted
+		holders.Release(func() int64 { return c.wanted })
 		_, missing := os.Stat(dir.File("old.sqlite"))
 		kept := k.History.Incidents()[0].Kept
 		if yields != c.yields || (missing != nil) != yields || (kept == "") != yields {

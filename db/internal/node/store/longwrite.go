@@ -92,7 +92,7 @@ func (st *Store) lead(ctx context.Context, term raft.Term, c *commandpb.Command)
 	if failed != nil {
 		return nil, failed
 	}
-	if _, failed := st.disk.CheckSpace(c, 0); failed != nil {
+	if _, failed := st.makeSpace(ctx, c, 0); failed != nil {
 		return nil, failed
 	}
 	w, err := st.longWrites.Lead(st.engine, data, share.UserOf(ctx))

@@ -25,6 +25,8 @@ type submission struct {
 	// need is the disk space in bytes for the pages that it may change, see room.Need. free is the space that enough
 	// voters are known to have, or 0.
 	need, free uint64
+	// isBound reports that need is only that of the largest ordinary script. No space is released for it.
+	isBound bool
 	// alone reports that the caller keeps transactions out until the entry is applied.
 	alone bool
 	// lost is called if the outcome of the entry is unknown. It may be nil, and must not block.
@@ -119,7 +121,12 @@ func (st *Store) queue(ctx context.Context, s submission) (proposal, *fault.Erro
 	}
 	reserved, noRoom := false, st.replica.RoomErr() != nil
 	if bytes := disk.WriteBytes(len(data), s.need); bytes > s.free || noRoom {
-		if reserved, failed = st.disk.CheckSpace(c, bytes); failed != nil {
+		if s.isBound {
+			reserved, failed = st.disk.CheckSpace(c, bytes)
+		} else {
+			reserved, failed = st.makeSpace(ctx, c, bytes)
+		}
+		if failed != nil {
 			return proposal{}, failed
 		}
 	}

@@ -19,21 +19,22 @@ import (
 
 // Propose adds the database, the time and the seed to a command, proposes it in term, and returns its result after this
 // node has applied it. Errors are those of ProposalError. The error of an applied command is in its result.
+// The command must not be SQL, whose pages need space: see proposeChanges.
 func (st *Store) Propose(ctx context.Context, term raft.Term, c *commandpb.Command) (*model.Result, *fault.Error) {
-	result, _, failed := st.proposeChanges(ctx, term, c, 0)
+	result, _, failed := st.proposeChanges(ctx, submission{term: term, command: c})
 	return result, failed
 }
 
-// proposeChanges is Propose for a command whose pages need up to so many bytes on the disk. It also returns how long
+// proposeChanges is Propose for a command whose pages need space on the disk. It also returns how long
 // the command waited for other writers.
 func (st *Store) proposeChanges(
-	ctx context.Context, term raft.Term, c *commandpb.Command, need uint64,
+	ctx context.Context, s submission,
 ) (_ *model.Result, waited time.Duration, _ *fault.Error) {
 	ctx, cancel := st.cluster.Bounded(ctx)
 	defer cancel()
-	began, s := time.Now(), submission{term: term, command: c, need: need}
+	began, c := time.Now(), s.command
 	var leave func()
-	failed := st.awaitVersion(ctx, term, c)
+	failed := st.awaitVersion(ctx, s.term, c)
 	if failed == nil {
 		failed = st.awaitShare(ctx, &s)
 	}
@@ -102,7 +103,7 @@ func (st *Store) enterWrite(ctx context.Context, s *submission) (leave func(), f
 	case c.Budget != nil && (c.Budget.Steps >= longSteps || s.need >= longBytes):
 		s.alone = true
 		return st.enterAlone(ctx, "a long write")
-	case !enough && !disk.UsesReserve(c):
+	case !enough && (s.need > 0 || !disk.UsesReserve(c)):
 		s.alone = true
 		return st.enterAlone(ctx, "a write to a disk that is nearly full")
 	case enough && st.writeLock.tryEnter():

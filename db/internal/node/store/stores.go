@@ -42,6 +42,8 @@ type Config struct {
 	Volume        *disk.Volume
 	// LogAfter returns the size of the log after an entry.
 	LogAfter func(raft.Index) int64
+	// ArchiveBacklog returns the size of the entries that a working archive lacks.
+	ArchiveBacklog func() int64
 
 	// The options are those of db.Config.
 	LogMaxBytes     int64
@@ -64,6 +66,8 @@ type shared struct {
 	self       datadir.Node
 	volume     *disk.Volume
 	logAfter   func(raft.Index) int64
+
+	archiveBacklog func() int64
 
 	logMaxBytes                      int64
 	transactionIdle, transactionTime time.Duration
@@ -105,6 +109,7 @@ func New(c Config) *Stores {
 		replica: c.Replica, self: c.Self, volume: c.Volume, logAfter: c.LogAfter, logMaxBytes: c.LogMaxBytes,
 		transactionIdle: c.TransactionIdle, transactionTime: c.TransactionTime, rightsLock: fairLock{idleTimeout: c.TransactionIdle},
 		writes: share.New(share.Writes, maxPendingWrites), history: c.History, longWrites: c.LongWrites,
+		archiveBacklog: c.ArchiveBacklog,
 	}
 	first := newStore(context.Background(), sh, c.Databases.Default())
 	ss := &Stores{

@@ -38,7 +38,7 @@ func (w *write) try(ctx context.Context) {
 // result.
 func (w *write) checkSpace(ctx context.Context) {
 	st, c := w.store, w.Command
-	_, w.Failed = st.disk.CheckSpace(c, 0)
+	_, w.Failed = st.makeSpace(ctx, c, 0)
 	if w.Failed == nil || !w.Repeated || c.Seq == 0 || c.Part != 0 {
 		return
 	}

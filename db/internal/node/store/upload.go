@@ -37,6 +37,12 @@ const (
 	uploadLifetime = 10 * time.Minute
 	// uploadInterval is the time between two checks for such an upload.
 	uploadInterval = time.Second
+
+	// backlogShare divides the limit of the log to give the size of the unarchived entries from which parts wait.
+	backlogShare = 4
+	// archiveWait is the longest wait of one part, so that its request does not time out.
+	archiveWait = 4 * time.Second
+	archivePoll = 50 * time.Millisecond
 )
 
 // fileState is the state of a node for the file that is uploaded to a database.
@@ -156,9 +162,23 @@ func (f file) ParsePiece(args []string) (offset int64, piece []byte, failed *fau
 	return offset, piece, nil
 }
 
+// awaitArchive delays a part while a working archive is far behind. An upload fills the log faster than other writes,
+// and would push out entries that are not archived.
+func (us *Uploads) awaitArchive(ctx context.Context) *fault.Error {
+	for since := time.Now(); time.Since(since) < archiveWait && us.archiveBacklog() > us.logMaxBytes/backlogShare; {
+		if !task.Sleep(ctx, archivePoll) {
+			return fault.Ended(ctx)
+		}
+	}
+	return nil
+}
+
 // ProposePart proposes a part. If the outcome is unknown, the error permits a retry, because a part takes effect only
 // once.
 func (us *Uploads) ProposePart(ctx context.Context, term raft.Term, part *commandpb.UploadPart) *fault.Error {
+	if failed := us.awaitArchive(ctx); failed != nil {
+		return failed
+	}
 	result, failed := us.store.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_UploadPart{UploadPart: part}})
 	switch {
 	case failed != nil && failed.Class == sqlpb.Class_CLASS_OUTCOME_UNKNOWN:
@@ -174,7 +194,7 @@ func (us *Uploads) ProposePart(ctx context.Context, term raft.Term, part *comman
 }
 
 // Prepare prepares the first piece of a file. It removes an idle upload of another file. It returns an error if a
-// member has too little disk space, because a replica that cannot write a part cannot apply later entries either.
+// voter has too little disk space, because a replica that cannot write a part cannot apply later entries either.
 func (us *Uploads) Prepare(ctx context.Context, term raft.Term, f file) *fault.Error {
 	u := us.engine.Upload()
 	if f.Matches(u) {
@@ -188,6 +208,8 @@ func (us *Uploads) Prepare(ctx context.Context, term raft.Term, f file) *fault.E
 			return failed
 		}
 	}
+	us.disk.Check()
+	us.releaseSpace(ctx, us.disk.LacksForFile(uint64(f.Size)))
 	return us.disk.AwaitFileSpace(ctx, uint64(f.Size))
 }
 

@@ -9,10 +9,12 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/disk"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/internal/node/task"
+	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire"
@@ -36,17 +38,46 @@ const (
 type vacuumer struct {
 	// pages is the number of pages of the next entry, or 0 before the first.
 	pages int64
+	// returned is the sum of the pages of all entries.
+	returned int64
 	// fastest is the shortest time of an entry, which is mostly that of its replication.
 	fastest time.Duration
 }
 
+// vacuumNeed returns the most space that an entry needs which returns so many pages of a database with a size.
+func vacuumNeed(pages, size int64) uint64 {
+	const (
+		// A move changes the page at both places, its parent, and up to three pages of the free list.
+		perMove = 6
+		// It also changes the pointer map for both places and for each child. A page of that map has this many
+		// entries, and no page has as many children.
+		mapEntries = sqlite.PageSize / 5
+		// ownPages is for the header and the tables of the engine.
+		ownPages = 16
+	)
+	mapPages := min(size/sqlite.PageSize/mapEntries+1, pages*mapEntries)
+	return uint64(pages*perMove+mapPages+ownPages) * writer.FrameBytes
+}
+
+// fit reduces the pages of the next entry until it needs at most so many bytes, or has one page.
+func (v *vacuumer) fit(size int64, bytes uint64) {
+	v.pages = max(v.pages, 1)
+	for v.pages > 1 && vacuumNeed(v.pages, size) > bytes {
+		v.pages /= 2
+	}
+}
+
 // step proposes an entry. It returns the number of pages that remain unused.
 func (v *vacuumer) step(ctx context.Context, st *Store, term raft.Term) (unused int64, index raft.Index, failed *fault.Error) {
-	v.pages = max(v.pages, 1)
+	size := st.engine.Size()
+	// Half of the space remains for deletions, until a checkpoint has emptied the write-ahead log.
+	v.fit(size, st.disk.Tightest(vacuumNeed(1, size))/2)
 	sql := fmt.Sprintf("PRAGMA incremental_vacuum(%d); PRAGMA freelist_count", v.pages)
 	began := time.Now()
-	result, failed := fault.Succeeded(st.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_Script{
-		Script: &commandpb.Script{Statements: []*sqlpb.Statement{{Sql: sql}}}}}))
+	c := &commandpb.Command{Body: &commandpb.Command_Script{
+		Script: &commandpb.Script{Statements: []*sqlpb.Statement{{Sql: sql}}}}}
+	result, _, failed := st.proposeChanges(ctx, submission{term: term, command: c, need: vacuumNeed(v.pages, size)})
+	result, failed = fault.Succeeded(result, failed)
 	if failed != nil {
 		return 0, 0, failed
 	}
@@ -54,6 +85,7 @@ func (v *vacuumer) step(ctx context.Context, st *Store, term raft.Term) (unused 
 	if err != nil {
 		return 0, 0, fault.FromEngine(err)
 	}
+	v.returned += v.pages
 	took := time.Since(began)
 	if v.fastest == 0 || took < v.fastest {
 		v.fastest = took
@@ -73,8 +105,7 @@ func (v *vacuumer) step(ctx context.Context, st *Store, term raft.Term) (unused 
 func (st *Store) Vacuum(ctx context.Context, term raft.Term) (raft.Index, *fault.Error) {
 	var v vacuumer
 	unused, index, failed := v.step(ctx, st, term)
-	for left := unused; left > 0 && unused > 0 && failed == nil; {
-		left -= v.pages
+	for all := v.returned + unused; v.returned < all && unused > 0 && failed == nil; {
 		unused, index, failed = v.step(ctx, st, term)
 	}
 	return index, failed
@@ -137,6 +168,7 @@ func (ss *Stores) MaintainSpace(ctx context.Context) {
 	for {
 		rest := transport.UntilNext(disk.SpaceInterval)
 		now := ss.disk.Check()
+		ss.disk.KeepReserve(now)
 		ss.updateFitness()
 		if err := ss.quarantine.KeepBallast(now.Free); err != nil {
 			ss.log.Debug("cannot create the ballast", "node", ss.self.Node, "err", err)

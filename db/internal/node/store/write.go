@@ -86,6 +86,8 @@ type write struct {
 	term  raft.Term
 	known evidence
 	tried *writer.Trial
+	// hasAwaitedSpace reports that awaitsSpace was called.
+	hasAwaitedSpace bool
 }
 
 func (w *write) isOpen() bool { return w.Result == nil && w.Failed == nil }
@@ -95,7 +97,8 @@ func (w *write) refuse(failed *fault.Error) { w.Failed, w.HasNoEntry = failed, t
 
 // propose proposes the command as an entry whose pages need so much space.
 func (w *write) propose(ctx context.Context, need uint64) (*model.Result, *fault.Error) {
-	result, waited, failed := w.store.proposeChanges(ctx, w.term, w.Command, need)
+	s := submission{term: w.term, command: w.Command, need: need, isBound: w.tried == nil}
+	result, waited, failed := w.store.proposeChanges(ctx, s)
 	w.Waited += waited
 	return result, failed
 }
@@ -151,6 +154,7 @@ func (w *write) rehearse(ctx context.Context) {
 	result, waited, failed := w.store.proposeLong(ctx, w.term, w.Author, w.Command)
 	w.Waited += waited
 	switch {
+	case failed != nil && failed.Class == sqlpb.Class_CLASS_DISK_FULL && w.awaitsSpace(ctx):
 	case failed != nil:
 		w.Failed, w.HasNoEntry = failed, failed.Class != sqlpb.Class_CLASS_OUTCOME_UNKNOWN
 	case errors.Is(result.Err, model.ErrHeavy):
@@ -158,6 +162,14 @@ func (w *write) rehearse(ctx context.Context) {
 	default:
 		w.Result, w.HasNoEntry = result, result.Index == 0 && !result.Repeated
 	}
+}
+
+// awaitsSpace reports whether a rehearsal that did not fit deserves a second attempt. A log releases its space only
+// after the rehearsal that has asked for it has ended.
+func (w *write) awaitsSpace(ctx context.Context) bool {
+	isFirst := !w.hasAwaitedSpace
+	w.hasAwaitedSpace = true
+	return isFirst && w.store.releaseSpace(ctx, w.store.disk.NoLacks())
 }
 
 // noteWeight remembers the result of a trial for the next scripts.

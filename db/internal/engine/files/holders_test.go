@@ -1,0 +1,68 @@
+package files
+
+import (
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+)
+
+// heap is a Holder of so many bytes.
+type heap int64
+
+func (h *heap) Spare() int64        { return int64(*h) }
+func (h *heap) Release(bytes int64) { *h -= min(*h, heap(bytes)) }
+
+// Holders release in their order, only for a need that can be met, and once for all who have that need.
+func TestHolders(t *testing.T) {
+	for _, c := range []struct {
+		ask    func(*Holders, func() int64)
+		wanted heap
+		left   [ranks]heap
+	}{
+		{(*Holders).Release, 0, [...]heap{10, 10, 10, 10}},
+		{(*Holders).Release, 15, [...]heap{0, 5, 10, 10}},
+		{(*Holders).Release, 40, [...]heap{0, 0, 0, 0}},
+		{(*Holders).Release, 41, [...]heap{10, 10, 10, 10}},
+		{(*Holders).Refill, 25, [...]heap{0, 0, 5, 10}},
+		{(*Holders).Refill, 41, [...]heap{0, 0, 0, 0}},
+	} {
+		var hs Holders
+		held := [...]heap{10, 10, 10, 10}
+		for i, r := range []Rank{ReplacedFiles, ExtraLog, FrozenViews, ChangeFeeds} {
+			hs.Set(r, &held[i])
+		}
+		missing := func() int64 { return int64(c.wanted - (40 - held[0] - held[1] - held[2] - held[3])) }
+		var requests sync.WaitGroup
+		for range 8 {
+			requests.Go(func() { c.ask(&hs, missing) })
+		}
+		requests.Wait()
+		if held != c.left {
+			t.Errorf("after a need of %d they hold %v, want %v", c.wanted, held, c.left)
+		}
+	}
+}
+
+// A view costs nothing while its database exists, and all of its size after a drop.
+func TestViewOfDroppedDatabase(t *testing.T) {
+	views, path := Views{&Disk{SnapshotDir: t.TempDir()}}, filepath.Join(t.TempDir(), "main.sqlite")
+	if err := os.WriteFile(path, make([]byte, 1000), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s := views.Disk.NewScratch()
+	defer s.Close()
+	link, isLinked := s.link(path)
+	views.Release(1)
+	if err := s.Err(); err != nil {
+		t.Fatalf("a job that takes no space ends with %v", err)
+	}
+	RemoveDatabase(path)
+	if got, want := views.Spare(), DatabaseBytes(link); got != want {
+		t.Errorf("it spares %d bytes, want %d", got, want)
+	}
+	views.Release(1)
+	if Full(s.Err()) != isLinked || DatabaseBytes(link) > 0 {
+		t.Errorf("the job returns %v, and keeps %d bytes", s.Err(), DatabaseBytes(link))
+	}
+}
