@@ -146,7 +146,7 @@ func (m manual) follow(from, link string) (string, error) {
 	return to, nil
 }
 
-// faults returns the broken links, and the pages of docs that the README does not name.
+// faults returns the broken links, and the pages of docs that neither the README nor the index names.
 func (m manual) faults() (faults []string) {
 	named := make(map[string]bool)
 	for name, p := range m.pages {
@@ -158,7 +158,7 @@ func (m manual) faults() (faults []string) {
 			if err != nil {
 				faults = append(faults, fmt.Sprintf("%s: %v", name, err))
 			}
-			named[to] = named[to] || name == "README.md"
+			named[to] = named[to] || name == "README.md" || name == "docs/README.md"
 		}
 	}
 	for name := range m.pages {

@@ -49,7 +49,7 @@ type benchOptions struct {
 
 func benchCommand() command {
 	return command{
-		name: "bench", args: addressUsage, summary: "measure writes, reads or transactions in a temporary table",
+		name: "bench", args: addressUsage, summary: "measure writes, reads or transactions in a table of its own",
 		define: func(flags *pflag.FlagSet) action {
 			var t target
 			var o benchOptions

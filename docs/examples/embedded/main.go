@@ -1,7 +1,7 @@
 // Command embedded is a web service with a cluster node in its own process, so it needs no database server.
 // Several instances form a cluster, and may start in any order.
 //
-//	export JOIN_SECRET=$(openssl rand -hex 16) NODES=localhost:4001,localhost:4002,localhost:4003
+//	export JOIN_SECRET=$(openssl rand -hex 32) NODES=localhost:4001,localhost:4002,localhost:4003
 //	go run ./docs/examples/embedded -join $NODES -instances 3 -data a -node localhost:4001 -listen localhost:8081
 //	go run ./docs/examples/embedded -join $NODES -instances 3 -data b -node localhost:4002 -listen localhost:8082
 //	go run ./docs/examples/embedded -join $NODES -instances 3 -data c -node localhost:4003 -listen localhost:8083

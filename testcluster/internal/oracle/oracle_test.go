@@ -156,7 +156,7 @@ func TestExceptionsAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(manual), "\n## The comparison with SQLite\n")
+	_, section, _ := strings.Cut(string(manual), "\n### Requests and transactions\n")
 	_, rows, _ := strings.Cut(section, "|---|\n")
 	rows, _, _ = strings.Cut(rows, "\n\n")
 	var documented []exception
