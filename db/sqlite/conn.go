@@ -153,7 +153,7 @@ func (c *Conn) open(path string, o Options) error {
 		if err := c.installText(); err != nil {
 			return err
 		}
-		c.like.ranges = o.LikeRanges
+		c.like.ranges, c.like.resetsChanges = o.LikeRanges, o.RangesResetChanges
 	}
 	return c.configure(o)
 }

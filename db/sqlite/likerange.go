@@ -26,8 +26,9 @@ func (l *like) allowRanges(on bool) {
 	}
 }
 
-// mayUseRanges reports whether a new statement calls LIKE or GLOB, and uses only ordinary tables. Virtual tables
-// compile statements of their own, and those that use the schema table cannot simply be compiled twice.
+// mayUseRanges reports whether a new statement calls LIKE or GLOB with a pattern that may have a prefix, and uses only
+// ordinary tables. Virtual tables compile statements of their own, and those that use the schema table cannot simply be
+// compiled twice.
 func (s *Stmt) mayUseRanges() (calls bool) {
 	const schemaRoot = 1
 	for program := range s.programs() {
@@ -41,11 +42,29 @@ func (s *Stmt) mayUseRanges() (calls bool) {
 				}
 			case lib.OP_Function:
 				called := at[lib.TFuncDef](at[lib.Tsqlite3_context](op.p4).FpFunc)
-				calls = calls || slices.Contains(s.c.like.definitions, called)
+				if slices.Contains(s.c.like.definitions, called) {
+					calls = calls || s.c.like.resetsChanges || !beginsWithWildcard(program, op.p2, called)
+				}
 			}
 		}
 	}
 	return calls
+}
+
+// beginsWithWildcard reports whether a program loads a literal pattern without a prefix into a register, and no other
+// pattern.
+func beginsWithWildcard(program []operation, register int32, function *lib.TFuncDef) (begins bool) {
+	wildcards := view(function.FpUserData, 3) // of compareInfo: for any text, for a character, and for a set
+	for _, op := range program {
+		if op.p2 != register || op.opcode != lib.OP_String8 && op.opcode != lib.OP_Variable {
+			continue
+		}
+		begins = op.opcode == lib.OP_String8 && op.p4 != 0 && slices.Contains(wildcards, *at[byte](op.p4))
+		if !begins {
+			return false
+		}
+	}
+	return begins
 }
 
 // stepWithRanges chooses the plan of a run and makes its first step.
@@ -78,6 +97,9 @@ func (s *Stmt) stepWithRanges() (row bool, err error) {
 
 // hasUsableRanges reports whether the planner would search ranges of texts, and none of their columns contains a blob.
 func (s *Stmt) hasUsableRanges() (usable bool, err error) {
+	if !s.c.like.resetsChanges {
+		defer s.c.SetCounters(s.c.Counters()) // the copy of a write ends with no changed row
+	}
 	plan, err := s.explained()
 	if err != nil {
 		return false, err

@@ -98,3 +98,18 @@ func TestLikeRangesSeeOwnBlobs(t *testing.T) {
 		mustExec(t, c, "ROLLBACK")
 	}
 }
+
+// Only a statement whose pattern may have a prefix pays for the choice of a plan in each run.
+func TestPatternsWithoutPrefix(t *testing.T) {
+	c := mustOpen(t, ":memory:", Options{Create: true, BoundedText: true, LikeRanges: true})
+	mustExec(t, c, "CREATE TABLE t(a TEXT)")
+	c.SetSwitches(LikeBlobs, false)
+	for condition, want := range map[string]bool{
+		"a LIKE '%y%'": false, "a LIKE '_y'": false, "a GLOB '*y' AND a GLOB '[a-z]*'": false,
+		"a LIKE 'y%'": true, "a LIKE '*y%'": true, "a GLOB '%y*'": true, "a LIKE '%y' AND a LIKE ?": true,
+	} {
+		if got := handleOf(t, c, "SELECT a FROM t WHERE "+condition).choosesRanges; got != want {
+			t.Errorf("%s: got %v", condition, got)
+		}
+	}
+}

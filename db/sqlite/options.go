@@ -50,6 +50,9 @@ type Options struct {
 	Unicode ucd.Edition
 	// LikeRanges lets a search for a prefix use an index under LikeBlobs too.
 	LikeRanges bool
+	// RangesResetChanges reproduces a fault of LikeRanges on which logs depend: a write that contains LIKE or GLOB sees
+	// changes() = 0.
+	RangesResetChanges bool
 
 	// View makes the connection use a private view instead of the file at the path; nil uses the file.
 	View *View

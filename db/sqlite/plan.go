@@ -179,3 +179,11 @@ func (c *Conn) hasSamples() bool {
 	}
 	return false
 }
+
+// clockReads returns how often SQLite has read the Clock, and 0 for a connection that uses the wall clock.
+func (c *Conn) clockReads() uint64 {
+	if !c.watched() {
+		return 0
+	}
+	return c.vfs.clock.reads.Load()
+}

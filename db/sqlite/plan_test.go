@@ -238,6 +238,39 @@ func TestPlansThatAreNotReused(t *testing.T) {
 	}
 }
 
+// With samples, the plan of a comparison with the time is the one that a new connection would choose now.
+func TestPlansFollowTheClock(t *testing.T) {
+	for _, strict := range []bool{true, false} {
+		clock := NewClock()
+		c := mustOpen(t, ":memory:", Options{Create: true, Clock: clock})
+		mustExec(t, c, `CREATE TABLE job(id INTEGER PRIMARY KEY, state, due INT); CREATE INDEX by_due ON job(due);
+			WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1000) INSERT INTO job SELECT i, 0, 9 - i % 4 FROM n;
+			CREATE VIEW next AS SELECT id FROM job WHERE state = 0 AND due <= unixepoch() LIMIT 1; ANALYZE`)
+		c.IsolateRuns(strict)
+		for _, sql := range []string{
+			"SELECT id FROM job WHERE state = 0 AND due <= strftime('%s', 'now') LIMIT 1",
+			"UPDATE job SET state = 0 WHERE id IN next RETURNING id",
+		} {
+			programs := make(map[string]bool)
+			for _, second := range []int64{1, 20, 6, 20, 1} {
+				clock.SetUnixNano(second * 1e9)
+				got, _ := runCached(t, c, sql)
+				want := runPlain(t, c, sql)
+				programs[want.program] = true
+				if got.program != want.program || got.rows != want.rows {
+					t.Errorf("%s at second %d has another plan, with the rows %q for %q", sql, second, got.rows, want.rows)
+				}
+			}
+			if len(programs) < 2 {
+				t.Errorf("the plan of %s does not depend on the time", sql)
+			}
+		}
+		if s := handleOf(t, c, "UPDATE job SET due = unixepoch() WHERE due < abs(-7)"); !s.cacheable {
+			t.Error("a statement that only stores the time is not cached")
+		}
+	}
+}
+
 // SQLite compiles the statements of a reader again after another connection has changed the schema.
 func TestCachedPlanAfterChangeByOtherConnection(t *testing.T) {
 	const sql = "SELECT count(*) FROM orders WHERE day = ? AND total > 0"

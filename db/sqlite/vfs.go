@@ -210,7 +210,10 @@ func (v *vfs) free(tls *libc.TLS) {
 // Clock is the source of time for CURRENT_TIMESTAMP and all date functions of a connection. SQLite reads it at most
 // once per execution of a statement and truncates the time to milliseconds. A Clock may be set from any goroutine. This
 // does not affect a statement that has already read it.
-type Clock struct{ unixNano atomic.Int64 }
+type Clock struct {
+	unixNano atomic.Int64
+	reads    atomic.Uint64 // by SQLite
+}
 
 // NewClock returns a clock that is set to 1970-01-01 00:00:00 UTC. It advances only when it is set.
 func NewClock() *Clock { return &Clock{} }
@@ -226,5 +229,6 @@ const julianEpochMillis = 210866760000000
 
 // julianMillis returns the time in SQLite's scale. It is rounded down, also before 1970.
 func (k *Clock) julianMillis() int64 {
+	k.reads.Add(1)
 	return time.Unix(0, k.UnixNano()).UnixMilli() + julianEpochMillis
 }

@@ -266,3 +266,21 @@ func TestFeedHasKeptRows(t *testing.T) {
 		t.Errorf("the rows are %q, and the events %q", rows, events)
 	}
 }
+
+// A write with LIKE sees the changes of the statement before it, as in plain SQLite. Version 6 keeps its wrong result.
+func TestChangesWithLike(t *testing.T) {
+	t.Parallel()
+	const schema, query = "create table t(a text unique); insert into t values ('a'), ('b')", "select min(a) from t"
+	for _, pattern := range []string{"a%", "%a"} {
+		write := "update t set a = a; insert into t select changes() from t where a like '" + pattern + "'"
+		plain := plainValue(t, schema+";"+write, "insert into t values ('a')", query)
+		for version, want := range map[uint32]string{5: plain, 6: "0", 7: plain} {
+			l, e := openAt(t, version)
+			l.must(e, schema)
+			l.must(e, "pragma like_blobs=on;"+write)
+			if got := rowsOf(t, e, query); got != want {
+				t.Errorf("version %d, %s: changes() is %s instead of %s", version, pattern, got, want)
+			}
+		}
+	}
+}

@@ -9,6 +9,7 @@ type reason struct{ pkg, names, why string }
 var reasons = []reason{
 	{"db/sqlite", "Fuse Options.Fuse Conn.BypassCache", "only the binding sees the syncs and descriptors of SQLite"},
 	{"db/engine", "Config.Fuse", "a failed sync ends the writes to the log and to all databases"},
+	{"db/sqlite", "Options.RangesResetChanges", "the execution version selects it"},
 	{"transport", "Config.OnlyJoins", "a node that waits for its cluster must not look like a member of another one"},
 	{"transport/identity", "Authority.NewRenewingCredential", "a shell outlasts the certificate of a key holder"},
 }

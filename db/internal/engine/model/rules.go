@@ -141,6 +141,8 @@ const (
 
 	// expiringLearners: the time after which an absent learner is removed is a setting.
 	expiringLearners Rule = 7
+	// changesWithLike: under PRAGMA like_blobs, a write with LIKE or GLOB sees the changes() of the statement before it.
+	changesWithLike Rule = 7
 )
 
 // SettingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database

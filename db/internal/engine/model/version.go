@@ -103,6 +103,7 @@ var vectorFingerprint = sync.OnceValue(vector.Fingerprint)
 func Options(v Version, o sqlite.Options) sqlite.Options {
 	o.Library, o.NoVectors, o.NoSeries = v.Library, !VectorSearch.In(v.Number), !generatedSeries.In(v.Number)
 	o.Unicode, o.LikeRanges, o.NoStoredSearch = v.unicode, indexedPrefixes.In(v.Number), !StoredSearch.In(v.Number)
+	o.RangesResetChanges = !changesWithLike.In(v.Number)
 	if v.unicode == ucd.Unicode15 && FixedUnicode.In(v.Number) {
 		o.Unicode = ucd.Unicode15AllScripts
 	}

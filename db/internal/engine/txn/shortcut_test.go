@@ -210,3 +210,16 @@ func TestShortcutsKeepSessionValues(t *testing.T) {
 		t.Errorf("got %d, want 72724", got)
 	}
 }
+
+// A shortcut does not skip the transaction's own change of the database header.
+func TestShortcutsSeeUserVersion(t *testing.T) {
+	for _, query := range []string{"select user_version from pragma_user_version", "pragma user_version"} {
+		d := open(t, 5)
+		x := d.begin(true, model.SessionValues{})
+		txn.SetRequest(x, txn.Request{Provisional: true})
+		d.check(d.try(x, "pragma user_version=5"))
+		d.script("insert into t(a) values(1)")
+		d.check(d.try(x, query))
+		d.apply(d.finish(x, model.SessionValues{})) // another result of the query would be a conflict
+	}
+}
