@@ -115,7 +115,7 @@ func (n *Node) becomeMember(ctx context.Context, conn *sockets) error {
 	if err := n.checkReachable(ctx); err != nil {
 		return err
 	}
-	return n.runJoiner(ctx, conn)
+	return n.runJoiner(ctx, conn, false)
 }
 
 var errMoved = errors.New("the node has another address")
@@ -142,7 +142,15 @@ func (n *Node) joinFromOwnPlace(ctx context.Context, conn *sockets) error {
 			stop(errMoved)
 		}
 	})
-	err = n.runJoiner(joining, conn)
+	err = n.runJoiner(joining, conn, !hasSystemPort && rule.HasChosenPort(place))
+	if errors.Is(err, join.ErrPortTaken) {
+		n.log.Warn("a stopped member with another name has this address, so the node takes another port: "+
+			"if that member is lost, run `rsqld remove` for it", "address", place.Address)
+		hasSystemPort, err = true, n.listenAt(conn, place.OnPort("0"))
+		if err == nil {
+			err = n.runJoiner(joining, conn, false)
+		}
+	}
 	stop(nil)
 	watching.Wait()
 	switch {
@@ -154,13 +162,13 @@ func (n *Node) joinFromOwnPlace(ctx context.Context, conn *sockets) error {
 	return err
 }
 
-func (n *Node) runJoiner(ctx context.Context, conn *sockets) error {
+func (n *Node) runJoiner(ctx context.Context, conn *sockets, hasChosenPort bool) error {
 	joiner := join.New(join.Config{
 		Address: n.Address(), CreateLog: n.createLog, Dir: n.dir, Log: n.log, Secret: n.secret, Versions: n.versions,
 		CertificateLifetime: n.config.CertificateLifetime, Clock: n.config.Clock, DefaultName: n.config.DefaultName,
 		DialSocket: n.config.DialSocket, Join: n.config.joinList(), JoinSecret: n.config.JoinSecret,
 		Learner: n.config.Learner, Limits: n.config.Limits, Name: n.config.Name, Settings: n.config.Settings,
-		Token: n.config.Token, TokenWait: n.config.TokenWait, Init: n.config.Init,
+		Token: n.config.Token, TokenWait: n.config.TokenWait, Init: n.config.Init, HasChosenPort: hasChosenPort,
 	})
 	self, err := joiner.Run(ctx, conn.packets)
 	if err == nil {

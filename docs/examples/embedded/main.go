@@ -35,7 +35,7 @@ func main() {
 	data := flag.String("data", "data", "`directory` of the node")
 	node := flag.String("node", "", "`address` of the node (default: port 4001 of all addresses)")
 	join := flag.String("join", "", "`addresses` of the nodes, separated by commas; if empty, create a cluster")
-	instances := flag.Int("instances", 0, "`number` of the instances that start together")
+	instances := flag.Int("instances", 0, "`number` of the instances that start together, without learners")
 	token := flag.String("token", "", "join `token` or @FILE, instead of the variable JOIN_SECRET")
 	learner := flag.Bool("learner", false, "join as a read replica, which does not vote")
 	flag.Parse()

@@ -7,6 +7,8 @@ package verify
 type reason struct{ pkg, names, why string }
 
 var reasons = []reason{
+	{"transport/wire/joinpb", "JoinRequest.ChosenPort JoinRequest.GetChosenPort JoinAnswer.PortTaken JoinAnswer.GetPortTaken",
+		"only the leader knows whether a stopped member has a port"},
 	{"db/sqlite", "Fuse Options.Fuse Conn.BypassCache", "only the binding sees the syncs and descriptors of SQLite"},
 	{"db/engine", "Config.Fuse", "a failed sync ends the writes to the log and to all databases"},
 	{"db/sqlite", "Options.RangesResetChanges", "the execution version selects it"},

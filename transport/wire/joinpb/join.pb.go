@@ -90,6 +90,7 @@ type JoinRequest struct {
 	DefaultName   bool                   `protobuf:"varint,10,opt,name=default_name,json=defaultName,proto3" json:"default_name,omitempty"` // name may get a number if another member has it
 	SecretProof   []byte                 `protobuf:"bytes,11,opt,name=secret_proof,json=secretProof,proto3" json:"secret_proof,omitempty"`  // HMAC-SHA256 with a key derived from the join secret, over the same as proof; then there is no token
 	Purpose       JoinRequest_Purpose    `protobuf:"varint,12,opt,name=purpose,proto3,enum=rsqld.join.v1.JoinRequest_Purpose" json:"purpose,omitempty"`
+	ChosenPort    bool                   `protobuf:"varint,13,opt,name=chosen_port,json=chosenPort,proto3" json:"chosen_port,omitempty"` // version 2: no user has named the port of address, so the joiner replaces only a member of its name
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -208,6 +209,13 @@ func (x *JoinRequest) GetPurpose() JoinRequest_Purpose {
 	return JoinRequest_PURPOSE_JOIN
 }
 
+func (x *JoinRequest) GetChosenPort() bool {
+	if x != nil {
+		return x.ChosenPort
+	}
+	return false
+}
+
 type JoinAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Error         string                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"` // empty on success
@@ -221,6 +229,7 @@ type JoinAnswer struct {
 	SecretProof   []byte                 `protobuf:"bytes,9,opt,name=secret_proof,json=secretProof,proto3" json:"secret_proof,omitempty"` // HMAC-SHA256 over the TLS exporter, if the request has a valid one
 	Applicant     []byte                 `protobuf:"bytes,10,opt,name=applicant,proto3" json:"applicant,omitempty"`                       // random id of a process that does not belong to a cluster yet
 	Founding      bool                   `protobuf:"varint,11,opt,name=founding,proto3" json:"founding,omitempty"`                        // this process is creating the cluster
+	PortTaken     bool                   `protobuf:"varint,12,opt,name=port_taken,json=portTaken,proto3" json:"port_taken,omitempty"`     // the error is that another member has the chosen_port
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -332,6 +341,13 @@ func (x *JoinAnswer) GetFounding() bool {
 	return false
 }
 
+func (x *JoinAnswer) GetPortTaken() bool {
+	if x != nil {
+		return x.PortTaken
+	}
+	return false
+}
+
 type Member struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -404,7 +420,7 @@ var File_transport_wire_join_proto protoreflect.FileDescriptor
 
 const file_transport_wire_join_proto_rawDesc = "" +
 	"\n" +
-	"\x19transport/wire/join.proto\x12\rrsqld.join.v1\x1a\x1etransport/wire/statement.proto\"\xc7\x03\n" +
+	"\x19transport/wire/join.proto\x12\rrsqld.join.v1\x1a\x1etransport/wire/statement.proto\"\xe8\x03\n" +
 	"\vJoinRequest\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x19\n" +
 	"\btoken_id\x18\x02 \x01(\fR\atokenId\x12\x14\n" +
@@ -420,11 +436,13 @@ const file_transport_wire_join_proto_rawDesc = "" +
 	"\fdefault_name\x18\n" +
 	" \x01(\bR\vdefaultName\x12!\n" +
 	"\fsecret_proof\x18\v \x01(\fR\vsecretProof\x12<\n" +
-	"\apurpose\x18\f \x01(\x0e2\".rsqld.join.v1.JoinRequest.PurposeR\apurpose\"@\n" +
+	"\apurpose\x18\f \x01(\x0e2\".rsqld.join.v1.JoinRequest.PurposeR\apurpose\x12\x1f\n" +
+	"\vchosen_port\x18\r \x01(\bR\n" +
+	"chosenPort\"@\n" +
 	"\aPurpose\x12\x10\n" +
 	"\fPURPOSE_JOIN\x10\x00\x12\x11\n" +
 	"\rPURPOSE_QUERY\x10\x01\x12\x10\n" +
-	"\fPURPOSE_INIT\x10\x02\"\xbc\x02\n" +
+	"\fPURPOSE_INIT\x10\x02\"\xdb\x02\n" +
 	"\n" +
 	"JoinAnswer\x12\x14\n" +
 	"\x05error\x18\x01 \x01(\tR\x05error\x12\x12\n" +
@@ -438,7 +456,9 @@ const file_transport_wire_join_proto_rawDesc = "" +
 	"\fsecret_proof\x18\t \x01(\fR\vsecretProof\x12\x1c\n" +
 	"\tapplicant\x18\n" +
 	" \x01(\fR\tapplicant\x12\x1a\n" +
-	"\bfounding\x18\v \x01(\bR\bfounding\"`\n" +
+	"\bfounding\x18\v \x01(\bR\bfounding\x12\x1d\n" +
+	"\n" +
+	"port_taken\x18\f \x01(\bR\tportTaken\"`\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +

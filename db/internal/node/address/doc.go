@@ -5,9 +5,9 @@
 //
 // What it advertises follows the network, and is the first of these:
 //
-//  1. Its own entry of Join, as written. If that name may stand for several nodes, the IP address that DNS lists for
+//  1. The address of its last run, while that leads to this machine. Clients and earlier releases rely on it.
+//  2. Its own entry of Join, as written. If that name may stand for several nodes, the IP address that DNS lists for
 //     this machine.
-//  2. The address of its last run, while that leads to this machine.
 //  3. The source of its route to a peer.
 //
 // The package opens no listener and sends nothing to a peer. Package member publishes a new address.

@@ -61,7 +61,7 @@ func routeSource(network Network, peers []entry) (netip.Addr, error) {
 	}
 	for _, e := range peers {
 		if ip := e.networkIP(); ip.IsValid() {
-			return ip, nil
+			return network.Source(ip) // ip may be a floating address
 		}
 	}
 	return netip.Addr{}, errors.Join(errs...)

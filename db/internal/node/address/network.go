@@ -67,3 +67,16 @@ func Resolve(ctx context.Context, network Network, address string) ([]netip.Addr
 	slices.SortFunc(all, netip.AddrPort.Compare)
 	return slices.Compact(all), nil
 }
+
+// IsSame reports whether two addresses are equal, or one is a name that DNS resolves to the other. Two names are never
+// the same, because a record may be left from a machine whose IP address has gone to another one.
+func IsSame(ctx context.Context, network Network, a, b string) bool {
+	if IsName(a) == IsName(b) || Port(a) != Port(b) || !IsNetwork(a) || !IsNetwork(b) {
+		return a == b
+	}
+	if IsName(b) {
+		a, b = b, a
+	}
+	all, err := Resolve(ctx, network, a)
+	return err == nil && slices.ContainsFunc(all, func(at netip.AddrPort) bool { return at.String() == b })
+}

@@ -78,14 +78,14 @@ func (r Rule) Locate(ctx context.Context, current string, members []string) Plac
 	if r.Advertise != "" {
 		return Place{Address: r.Advertise, IP: source}
 	}
-	if own, found := r.ownEntry(entries, Port(current), source); found {
-		return own
-	}
+	own, isListed := r.ownEntry(entries, Port(current), source)
 	past := resolveEntries(ctx, r.Network, current, cmp.Or(r.Stored, current))
 	switch stored := past[1]; {
-	case past[0].isUnresolved():
-	case stored.isOnlyLocal() && IsNetwork(stored.text):
+	case stored.isOnlyLocal() && IsNetwork(stored.text) && stored.text != own.Address:
 		return Place{Address: stored.text, IP: cmp.Or(stored.networkIP(), source)}
+	case isListed:
+		return own
+	case past[0].isUnresolved():
 	case source.IsValid():
 		return placeAt(source, Port(current))
 	case len(entries)+len(members) == 0:
@@ -97,7 +97,7 @@ func (r Rule) Locate(ctx context.Context, current string, members []string) Plac
 // ownEntry looks for the entry that leads to a port of this machine.
 func (r Rule) ownEntry(entries []entry, port string, source netip.Addr) (own Place, found bool) {
 	for _, e := range entries {
-		if !e.isLocal() || !IsNetwork(e.text) || Port(e.text) != port {
+		if !e.isLocal() || !IsNetwork(e.text) || Port(e.text) != port || !r.mayListItself(entries) {
 			continue
 		}
 		switch ip := e.networkIP(); {
@@ -112,6 +112,12 @@ func (r Rule) ownEntry(entries []entry, port string, source netip.Addr) (own Pla
 		return own, true
 	}
 	return Place{}, false
+}
+
+// mayListItself reports whether an entry on this machine can be the node's own. A node with a token needs at least one
+// entry for a peer.
+func (r Rule) mayListItself(entries []entry) bool {
+	return r.HasSecret || slices.ContainsFunc(entries, entry.mayBeRemote)
 }
 
 // placeOfNew returns the Place of a node that is about to join. It fails while no entry has a route.
@@ -140,9 +146,8 @@ func (r Rule) portOfNew(entries []entry) string {
 			local = append(local, Port(e.text))
 		}
 	}
-	mayListItself := r.HasSecret || slices.ContainsFunc(entries, entry.mayBeRemote)
 	switch {
-	case mayListItself && len(slices.Compact(local)) == 1:
+	case r.mayListItself(entries) && len(slices.Compact(local)) == 1:
 		return local[0]
 	case !r.HasSecret && slices.ContainsFunc(entries, entry.isLocal):
 		return "0"

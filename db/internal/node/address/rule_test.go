@@ -95,7 +95,9 @@ func TestLocate(t *testing.T) {
 		"no DNS":                    {machine{ips: ownIPs}, "db1 db2", "10.0.0.1", "db2", "db2"},
 		"a new address":             {up, "10.0.0.1", "", "10.0.0.9", "10.0.0.2"},
 		"a new address, no Join":    {up, "", "10.0.0.1", "10.0.0.9:5", "10.0.0.2:5"},
-		"its name instead of an IP": {up, "db1 db2", "", "10.0.0.2", "db2"},
+		"an IP that it still has":   {up, "db1 db2", "", "10.0.0.2", "10.0.0.2"},
+		"its name for a lost IP":    {up, "db1 db2", "", "10.0.0.9", "db2"},
+		"a floating address":        {up, "10.1.0.2", "", "10.0.0.9", "10.0.0.2"},
 		"a disk on another machine": {up, "db1 db2", "", "db1", "db2"},
 		"a name that is shared now": {up, "db1 app", "", "app", "10.0.0.2"},
 		"the entry of a neighbour":  {up, "db1 db2", "", "10.0.0.2:4002", "10.0.0.2:4002"},
@@ -130,6 +132,17 @@ func TestSparePorts(t *testing.T) {
 	got := r.SparePorts(t.Context(), addresses("localhost db2:4002 db1:4003 gone:4004"))
 	if want := []string{"4003", "4005"}; !slices.Equal(got[:2], want) {
 		t.Errorf("the ports begin with %v, want %v", got[:2], want)
+	}
+}
+
+func TestIsSame(t *testing.T) {
+	for pair, want := range map[string]bool{
+		"gone gone": true, "db2 10.0.0.2": true, "10.0.0.2 db2": true,
+		"db2 new": false, "db1 10.0.0.2": false, "db2:5 10.0.0.2": false, "gone 10.0.0.2": false,
+	} {
+		if a := addresses(pair); IsSame(t.Context(), machine{dns: names}, a[0], a[1]) != want {
+			t.Errorf("%s: want %v", pair, want)
+		}
 	}
 }
 

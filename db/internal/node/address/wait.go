@@ -52,8 +52,12 @@ func (r Rule) AwaitMove(ctx context.Context, from Place) bool {
 	return false
 }
 
-// MayYieldPort reports whether a new node may take another port if that of its Place is in use, because the entry may
-// be that of a peer on this machine. Equal instances must not: the others expect them at the default port.
+// HasChosenPort reports whether nothing in the configuration of a new node implies the port of its Place. The nodes of
+// a join secret expect each other at one port.
+func (r Rule) HasChosenPort(p Place) bool { return !p.isListed && !r.HasSecret }
+
+// MayYieldPort reports whether a new node may take another port if that of its Place is in use. An entry on this
+// machine then belongs to a peer.
 func (r Rule) MayYieldPort(p Place) bool {
-	return r.Advertise == "" && p.isListed && (!r.HasSecret || Port(p.Address) != driver.DefaultPort)
+	return r.Advertise == "" && (!r.HasSecret || p.isListed && Port(p.Address) != driver.DefaultPort)
 }

@@ -18,7 +18,7 @@ import (
 //
 // Two applicants cannot create clusters at the same time: each first sets founding and then asks the others, so at
 // least one of them learns of the other. If DNS hides them from each other, any node that both ask names the earlier
-// one to the later one. Such a node exists while fewer than twice the expected number of nodes run.
+// one to the later one. Such a node exists while fewer than twice the expected number of voters run.
 type applicant struct {
 	list    address.List
 	learner bool
@@ -30,11 +30,14 @@ type applicant struct {
 	found    chan struct{} // closed when the applicant must create the cluster
 }
 
+// learnerMark is the first byte of a learner's id. That of a voter is 0, so that a voter has the lowest id.
+const learnerMark = 1
+
 func newApplicant(self string, list address.List, learner bool, c census) *applicant {
 	a := &applicant{list: list, learner: learner, census: c, found: make(chan struct{})}
 	rand.Read(a.id[1:])
 	if learner {
-		a.id[0] = 1 // the lowest id founds the cluster, and becomes a voter
+		a.id[0] = learnerMark
 	}
 	a.census.self, a.census.own = self, &joinpb.JoinAnswer{Applicant: a.id[:]}
 	return a
@@ -94,7 +97,8 @@ func (a *applicant) findCluster(ctx context.Context) (cluster []byte, err error)
 	if i := slices.IndexFunc(replies, reply.isMember); i >= 0 {
 		return replies[i].answer.Cluster, nil
 	}
-	if a.list.Nodes > len(a.list.Entries) { // otherwise the list alone says who must run
+	isService := a.list.Nodes > len(a.list.Entries)
+	if isService { // otherwise the list alone says who must run
 		listed = append(listed, unlisted...)
 	}
 	for _, entry := range listed {
@@ -111,10 +115,12 @@ func (a *applicant) findCluster(ctx context.Context) (cluster []byte, err error)
 		if r.answer.Founding {
 			return nil, fmt.Errorf("%s received the same request; repeat it at one of the two nodes", r.from)
 		}
-		nodes[string(r.answer.Applicant)] = true
+		if r.answer.Applicant[0] != learnerMark || !isService { // a service may have any number of learners
+			nodes[string(r.answer.Applicant)] = true
+		}
 	}
 	if len(nodes) < a.list.Nodes {
-		return nil, fmt.Errorf("only %d of %d nodes were found: start the others, and let DNS list them before they "+
+		return nil, fmt.Errorf("only %d of %d voters were found: start the others, and let DNS list them before they "+
 			"are ready", len(nodes), a.list.Nodes)
 	}
 	return nil, nil

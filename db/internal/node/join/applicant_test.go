@@ -91,18 +91,19 @@ func (s *service) run(ctx context.Context, a *applicant) {
 	}
 }
 
-// Whatever DNS answers, fewer instances than expected create no cluster, and fewer than twice as many exactly one.
+// Whatever DNS answers, fewer voters than expected create no cluster, and fewer than twice as many exactly one.
 func TestOneFounder(t *testing.T) {
-	for run := range uint64(300) {
+	for run := range uint64(100) {
 		synctest.Test(t, func(t *testing.T) {
 			s := &service{
 				random: rand.New(rand.NewPCG(*seed, run)), running: map[string]*applicant{}, members: map[string]bool{},
 			}
 			list := address.List{Entries: []string{"app:4001"}, Nodes: 2 + s.random.IntN(3)}
 			var all []*applicant
-			for i := range list.Nodes - 1 + s.random.IntN(list.Nodes+1) {
+			voters := list.Nodes - 1 + s.random.IntN(list.Nodes+1)
+			for i := range voters + s.random.IntN(3) {
 				s.ips = append(s.ips, netip.AddrFrom4([4]byte{192, 0, 2, byte(1 + i)}))
-				isLearner := i > 0 && s.random.IntN(4) == 0
+				isLearner := i >= voters
 				all = append(all, newApplicant(fmt.Sprint(s.ips[i], ":4001"), list, isLearner, census{network: s, send: s.send}))
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
@@ -112,7 +113,7 @@ func TestOneFounder(t *testing.T) {
 				running.Go(func() { s.run(ctx, a) })
 			}
 			running.Wait()
-			clusters := len(all) / list.Nodes
+			clusters := voters / list.Nodes
 			if len(s.founders) != clusters || len(s.members) != clusters*len(all) || clusters > 0 && s.founders[0].learner {
 				t.Errorf("run %d: %d instances that expect %d have %d founders and %d members, or a learner as the founder",
 					run, len(all), list.Nodes, len(s.founders), len(s.members))

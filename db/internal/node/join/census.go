@@ -81,7 +81,7 @@ func (c census) isOwn(at string) bool { return at == c.self || c.isKnown != nil 
 func (c census) query(ctx context.Context, to string) (*joinpb.JoinAnswer, error) {
 	ctx, cancel := client.WithTimeout(ctx, queryTime)
 	defer cancel()
-	request := &joinpb.JoinRequest{Version: Version, Purpose: joinpb.JoinRequest_PURPOSE_QUERY, Address: c.self}
+	request := &joinpb.JoinRequest{Version: firstVersion, Purpose: joinpb.JoinRequest_PURPOSE_QUERY, Address: c.self}
 	for {
 		answer, err := c.send(ctx, to, request)
 		if errors.Is(err, transport.ErrRefused) && task.Sleep(ctx, joinRetry) {

@@ -66,7 +66,7 @@ func (a *applicant) initFirst(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*AttemptTimeout)
 	defer cancel()
-	request := &joinpb.JoinRequest{Version: Version, Purpose: joinpb.JoinRequest_PURPOSE_INIT}
+	request := &joinpb.JoinRequest{Version: firstVersion, Purpose: joinpb.JoinRequest_PURPOSE_INIT}
 	var answer *joinpb.JoinAnswer
 	var err error
 	if bytes.Equal(first.answer.Applicant, a.id[:]) {
@@ -83,7 +83,7 @@ func (a *applicant) initFirst(ctx context.Context) error {
 func requestInit(ctx context.Context, node string, c census) (id [16]byte, created bool, _ error) {
 	var founding []byte // the applicant that creates the cluster
 	for begun := time.Now(); ; {
-		request := &joinpb.JoinRequest{Version: Version, Purpose: joinpb.JoinRequest_PURPOSE_INIT}
+		request := &joinpb.JoinRequest{Version: firstVersion, Purpose: joinpb.JoinRequest_PURPOSE_INIT}
 		created = founding != nil
 		if created { // the name may lead to another applicant next time
 			request.Purpose = joinpb.JoinRequest_PURPOSE_QUERY

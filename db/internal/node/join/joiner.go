@@ -28,7 +28,10 @@ import (
 
 // Config contains what a Joiner depends on.
 type Config struct {
-	Address   string
+	Address string
+	// HasChosenPort reports that no user has named the port of Address. The join may then fail with ErrPortTaken.
+	HasChosenPort bool
+
 	CreateLog func(cluster identity.Cluster, node raft.ID, first *raft.Write) error
 	Dir       *datadir.Dir
 	Log       *slog.Logger
@@ -53,12 +56,13 @@ type Config struct {
 
 // Joiner makes a process with an empty data directory a member of a cluster.
 type Joiner struct {
-	address   string
-	createLog func(cluster identity.Cluster, node raft.ID, first *raft.Write) error
-	dir       *datadir.Dir
-	log       *slog.Logger
-	secret    identity.Secret
-	versions  cluster.Versions
+	address       string
+	hasChosenPort bool
+	createLog     func(cluster identity.Cluster, node raft.ID, first *raft.Write) error
+	dir           *datadir.Dir
+	log           *slog.Logger
+	secret        identity.Secret
+	versions      cluster.Versions
 
 	certificateLifetime time.Duration
 	clock               func() time.Time
@@ -84,6 +88,7 @@ func New(c Config) *Joiner {
 		certificateLifetime: c.CertificateLifetime, clock: c.Clock, defaultName: c.DefaultName,
 		dialSocket: c.DialSocket, join: c.Join, joinSecret: c.JoinSecret, learner: c.Learner, limits: c.Limits,
 		name: c.Name, settings: c.Settings, token: c.Token, tokenWait: c.TokenWait, init: c.Init,
+		hasChosenPort: c.HasChosenPort,
 	}
 }
 
@@ -104,8 +109,15 @@ func (j *Joiner) Run(ctx context.Context, conn net.PacketConn) (self datadir.Nod
 // AttemptTimeout limits one attempt to join through one address.
 const AttemptTimeout = 10 * time.Second
 
-// Version is the version of the join protocol.
-const Version = 1
+// Version is the newest version of the join protocol. Only a request with chosen_port needs it, and all others have
+// firstVersion, which every release accepts.
+const Version, firstVersion = 2, 1
+
+// ErrPortTaken means that a member with another name has the port that a joining node has chosen for itself.
+var ErrPortTaken = errors.New("a stopped member has the port that this node has chosen")
+
+// errFirstVersion is the end of the refusal of a leader that knows only firstVersion.
+var errFirstVersion = errors.New("this cluster supports version 1: use an older rsqld")
 
 // joinCluster makes the node a new member of the cluster at Config.Join. It tries the addresses in turn, and repeats them
 // while the cluster has no leader, until ctx ends.
@@ -211,8 +223,7 @@ func (j *Joiner) requestJoin(
 		}
 		for _, target := range members {
 			answer, err := j.askOne(ctx, target, token, request)
-			if err == nil && !j.learner && errors.Is(refusal(answer), model.ErrTokenLearner) {
-				j.learner = true
+			for err == nil && j.adapt(refusal(answer)) {
 				answer, err = j.askOne(ctx, target, token, request)
 			}
 			switch {
@@ -234,10 +245,26 @@ func (j *Joiner) requestJoin(
 	}
 }
 
+// adapt changes the request after a refusal that tells what the cluster accepts, and reports whether it did.
+func (j *Joiner) adapt(refused error) bool {
+	switch {
+	case !j.learner && errors.Is(refused, model.ErrTokenLearner):
+		j.learner = true
+	case j.hasChosenPort && errors.Is(refused, errFirstVersion):
+		j.hasChosenPort = false
+	default:
+		return false
+	}
+	return true
+}
+
 // refusal returns the error of an answer. Version 1 of the join protocol has only texts, so those that a joining node
-// acts on are recognized here. They are results of entries, and cannot change.
+// acts on are recognized here. They come from entries or from released programs, and cannot change.
 func refusal(answer *joinpb.JoinAnswer) error {
-	for _, known := range []error{model.ErrMemberRemoved, model.ErrTokenLearner} {
+	if answer.PortTaken {
+		return ErrPortTaken
+	}
+	for _, known := range []error{model.ErrMemberRemoved, model.ErrTokenLearner, errFirstVersion} {
 		if before, is := strings.CutSuffix(answer.Error, known.Error()); is {
 			return fmt.Errorf("%s%w", before, known)
 		}
@@ -256,8 +283,11 @@ func (j *Joiner) askOne(ctx context.Context, target string, token identity.Token
 	ctx, cancel := client.WithTimeout(ctx, AttemptTimeout)
 	defer cancel()
 	asked := &joinpb.JoinRequest{
-		Version: Version, Csr: request.CSR(), Address: j.address, Name: cmp.Or(j.name, j.defaultName),
+		Version: firstVersion, Csr: request.CSR(), Address: j.address, Name: cmp.Or(j.name, j.defaultName),
 		DefaultName: j.name == "", Learner: j.learner, Executions: j.versions.Executions(),
+	}
+	if j.hasChosenPort {
+		asked.Version, asked.ChosenPort = Version, true
 	}
 	options := transport.DialOptions{Socket: j.dialSocket}
 	if j.secret.IsZero() {

@@ -5,10 +5,8 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"regexp"
 	"runtime"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -109,9 +107,18 @@ func (mg *Manager) Admit(ctx context.Context, term raft.Term, request *joinpb.Jo
 	case <-ctx.Done():
 		return nil, fault.Ended(ctx)
 	}
-	name, joiner := mg.nameFor(request), mg.cluster.MemberWithKey(key)
+	joiner := mg.cluster.MemberWithKey(key)
 	ctx = store.ForOperator(ctx) // the proof shows that an operator wants this node
 	if joiner == 0 {
+		absent := mg.absentAt(ctx, request.Address)
+		if request.ChosenPort && slices.ContainsFunc(absent, func(m cluster.Member) bool { return keepsPort(m, request) }) {
+			return &joinpb.JoinAnswer{PortTaken: true, Error: join.ErrPortTaken.Error()}, nil
+		}
+		for _, m := range absent { // the admission compares the texts of addresses
+			if failed := mg.SetAddress(ctx, term, m.ID, request.Address); failed != nil {
+				return nil, failed
+			}
+		}
 		if failed := mg.freeName(ctx, request); failed != nil {
 			return nil, failed
 		}
@@ -121,7 +128,7 @@ func (mg *Manager) Admit(ctx context.Context, term raft.Term, request *joinpb.Jo
 	}
 	result, failed := mg.stores.Propose(ctx, term, &commandpb.Command{Body: &commandpb.Command_UseToken{UseToken: &commandpb.UseToken{
 		Id: request.TokenId, DefaultName: request.DefaultName,
-		Member: &commandpb.Member{Name: name, Address: request.Address, Learner: request.Learner, PublicKey: key},
+		Member: &commandpb.Member{Name: mg.nameFor(request), Address: request.Address, Learner: request.Learner, PublicKey: key},
 	}}})
 	if failed != nil {
 		return nil, failed
@@ -182,31 +189,6 @@ func (mg *Manager) checkProof(request *joinpb.JoinRequest, exporter, key []byte)
 		return err
 	}
 	return nil
-}
-
-// nameFor returns the name that a joining node claims. If its default name got a number when it first joined from its
-// address, it claims that name again. Before model.ChangingNames, only this makes it the successor of that member.
-func (mg *Manager) nameFor(request *joinpb.JoinRequest) string {
-	for _, m := range mg.engine.Members() {
-		suffix, related := strings.CutPrefix(m.Name, request.Name)
-		if request.DefaultName && related && m.Address == request.Address && numberSuffix.MatchString(suffix) {
-			return m.Name
-		}
-	}
-	return request.Name
-}
-
-// numberSuffix matches what an admission may add to a default name.
-var numberSuffix = regexp.MustCompile(`^(-\d+)?$`)
-
-// occupant returns a running member that has an address, or 0.
-func (mg *Manager) occupant(address string) raft.ID {
-	for _, m := range mg.engine.Members() {
-		if m.Address == address && mg.isConnected(m.ID) {
-			return m.ID
-		}
-	}
-	return 0
 }
 
 // isConnected reports whether a member is this node or has a connection with it.

@@ -65,3 +65,11 @@ ip -n h4 address add 10.1.0.4/24 dev eth0
 for url in http://10.0.0.44 http://127.0.0.1 http://10.1.0.4 https://10.1.0.4; do
 	on 4 curl -ksS -o /dev/null -w "$url %{http_code}\n" $url:4001/readyz
 done
+
+# On another machine too, a node leaves the port of a stopped member alone, unless it has that member's name.
+node 5 rsqld -learner -data own -join 10.0.0.1 -token @join-token
+kill $! && wait $!
+enter 5 rsqld -learner -data other -join 10.0.0.1 -token @join-token >other.log 2>&1 &
+ready 10.0.0.5:4002
+rm -r 5/own
+node 5 rsqld -learner -data own -join 10.0.0.1 -token @join-token

@@ -1,0 +1,65 @@
+package member
+
+import (
+	"cmp"
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/node/address"
+	"github.com/rsqld/rsqld/db/internal/node/cluster"
+	"github.com/rsqld/rsqld/db/internal/node/task"
+	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/wire/joinpb"
+)
+
+// lookupTimeout limits the questions to DNS during an admission. A stopped container has no name.
+const lookupTimeout = 2 * time.Second
+
+// absentAt returns the members at the address of a joining node that are not connected. One of the two may be known by
+// its name, and the other by its IP address.
+func (mg *Manager) absentAt(ctx context.Context, at string) []cluster.Member {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	return slices.Concat(task.InParallel(mg.cluster.Members(), func(m cluster.Member) []cluster.Member {
+		if mg.isConnected(m.ID) || !address.IsSame(ctx, address.System{}, m.Address, at) {
+			return nil
+		}
+		return []cluster.Member{m}
+	})...)
+}
+
+// keepsPort reports whether an absent member keeps its port from a node that has chosen it. A node that has lost its
+// disk is started as before, and so has the name of the member.
+func keepsPort(m cluster.Member, request *joinpb.JoinRequest) bool {
+	suffix, related := strings.CutPrefix(cmp.Or(model.FormerName(m.Name), m.Name), request.Name)
+	return !related || !numberSuffix.MatchString(suffix)
+}
+
+// nameFor returns the name that a joining node claims. If its default name got a number when it first joined from its
+// address, it claims that name again. Before model.ChangingNames, only this makes it the successor of that member.
+func (mg *Manager) nameFor(request *joinpb.JoinRequest) string {
+	for _, m := range mg.engine.Members() {
+		suffix, related := strings.CutPrefix(m.Name, request.Name)
+		if request.DefaultName && related && m.Address == request.Address && numberSuffix.MatchString(suffix) {
+			return m.Name
+		}
+	}
+	return request.Name
+}
+
+// numberSuffix matches what an admission may add to a default name.
+var numberSuffix = regexp.MustCompile(`^(-\d+)?$`)
+
+// occupant returns a running member that has an address, or 0.
+func (mg *Manager) occupant(address string) raft.ID {
+	for _, m := range mg.engine.Members() {
+		if m.Address == address && mg.isConnected(m.ID) {
+			return m.ID
+		}
+	}
+	return 0
+}
