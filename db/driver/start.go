@@ -22,10 +22,13 @@ func (c *Connector) awaitStart(ctx context.Context) error {
 		defer cancel()
 	}
 	if err := c.config.AwaitStart(ctx); err != nil {
+		message := fmt.Sprintf("the node has not caught up with its cluster since its start: %v", err)
+		if ctx.Err() != nil { // otherwise the node has stopped
+			message += "; start a majority of the voters, or read at level local"
+		}
 		return &Error{
 			Class: ClassNoQuorum, Code: codeBusy, ExtendedCode: codeBusy, Retry: RetrySame, Offset: -1, cause: err,
-			Message: fmt.Sprintf("the node has not caught up with its cluster since its start: %v; "+
-				"start a majority of the voters, or read at level local", err),
+			Message: message,
 		}
 	}
 	c.started.Store(true)

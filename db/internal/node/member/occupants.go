@@ -33,10 +33,11 @@ func (mg *Manager) absentAt(ctx context.Context, at string) []cluster.Member {
 }
 
 // keepsPort reports whether an absent member keeps its port from a node that has chosen it. A node that has lost its
-// disk is started as before, and so has the name of the member.
+// disk is started as before, and so has the name of the member. A permanent learner always yields, because an
+// autoscaler gives its IP address to a new machine, where clients and firewalls expect the default port.
 func keepsPort(m cluster.Member, request *joinpb.JoinRequest) bool {
 	suffix, related := strings.CutPrefix(cmp.Or(model.FormerName(m.Name), m.Name), request.Name)
-	return !related || !numberSuffix.MatchString(suffix)
+	return !m.Learner && !(related && numberSuffix.MatchString(suffix))
 }
 
 // nameFor returns the name that a joining node claims. If its default name got a number when it first joined from its

@@ -67,9 +67,10 @@ for url in http://10.0.0.44 http://127.0.0.1 http://10.1.0.4 https://10.1.0.4; d
 done
 
 # On another machine too, a node leaves the port of a stopped member alone, unless it has that member's name.
-node 5 rsqld -learner -data own -join 10.0.0.1 -token @join-token
+node 5 rsqld -data own -join 10.0.0.1 -token @join-token
 kill $! && wait $!
-enter 5 rsqld -learner -data other -join 10.0.0.1 -token @join-token >other.log 2>&1 &
+enter 5 rsqld -data other -join 10.0.0.1 -token @join-token >other.log 2>&1 &
 ready 10.0.0.5:4002
 rm -r 5/own
-node 5 rsqld -learner -data own -join 10.0.0.1 -token @join-token
+node 5 rsqld -data own -join 10.0.0.1 -token @join-token
+[ "$(on 1 rsqld nodes | grep -c ',follower,10.0.0.5:')" = 2 ]
