@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-// watchMembership warns if the node does not have the role of its configuration, and ends all sessions when it is
+// watchMembership warns if the node does not have the role of its configuration, and stops serving rows when it is
 // removed. The program around it may keep running, but its rows and its users are no longer those of the cluster.
 func (n *Node) watchMembership(ctx context.Context) {
 	if n.config.Learner && n.AwaitStart(ctx) == nil {
@@ -19,8 +19,6 @@ func (n *Node) watchMembership(ctx context.Context) {
 	case <-ctx.Done():
 	}
 	if errors.Is(n.Err(), ErrRemoved) {
-		n.life.Drain()
-		n.life.End()
-		_ = n.endpoint.Close() // Node.Close returns the same error
+		n.sessions.RefuseRows(n.Err())
 	}
 }

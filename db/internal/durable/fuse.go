@@ -22,12 +22,16 @@ var ErrSyncFailed = errors.New("the disk has failed a sync")
 type Fuse struct {
 	err     atomic.Pointer[error]
 	tripped chan struct{}
-	// syncing maps the path of each running sync to a channel that is closed at its end.
-	syncing sync.Map
+
+	// syncing contains the paths of the running syncs. The lock of ended guards it.
+	syncing map[string]bool
+	ended   *sync.Cond
 }
 
 // NewFuse returns a Fuse that has not tripped.
-func NewFuse() *Fuse { return &Fuse{tripped: make(chan struct{})} }
+func NewFuse() *Fuse {
+	return &Fuse{tripped: make(chan struct{}), syncing: make(map[string]bool), ended: sync.NewCond(new(sync.Mutex))}
+}
 
 // Tripped returns a channel that is closed at the first failure.
 func (f *Fuse) Tripped() <-chan struct{} { return f.tripped }
@@ -57,16 +61,18 @@ func (f *Fuse) Trip(path string, outcome error) error {
 // Sync runs the sync of a file unless the Fuse has tripped, and returns Err. The syncs of one file take turns: a new
 // descriptor does not get an error that another one has received, so its success must not overtake that failure.
 func (f *Fuse) Sync(path string, sync func() error) error {
-	done := make(chan struct{})
-	for {
-		other, isRunning := f.syncing.LoadOrStore(path, done)
-		if !isRunning {
-			break
-		}
-		<-other.(chan struct{})
+	f.ended.L.Lock()
+	for f.syncing[path] {
+		f.ended.Wait()
 	}
-	defer close(done)
-	defer f.syncing.Delete(path)
+	f.syncing[path] = true
+	f.ended.L.Unlock()
+	defer func() {
+		f.ended.L.Lock()
+		defer f.ended.L.Unlock()
+		delete(f.syncing, path)
+		f.ended.Broadcast()
+	}()
 	if err := f.Err(); err != nil {
 		return err
 	}

@@ -143,6 +143,9 @@ func (c *caller) control(ctx context.Context, request *sqlpb.Control) *sqlpb.Ser
 	if v.leader && c.session.InTransaction() {
 		return c.session.ErrorFrame(request.Id, fault.Protocol("%s cannot run inside a transaction: commit it or roll it back first", request.Verb))
 	}
+	if failed := c.session.CheckMember(); failed != nil && v.stream != nil {
+		return c.session.ErrorFrame(request.Id, failed)
+	}
 	c.session.SetStatement("." + request.Verb)
 	if v.stream != nil || !v.leader {
 		last, failed := c.runHere(ctx, v, request, 0)

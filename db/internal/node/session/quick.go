@@ -21,7 +21,7 @@ func (s *Session) quick(x *sqlpb.Execute) []*sqlpb.ServerFrame {
 	if !isShort(x) || x.Id == 0 || x.InTransaction || x.MaxStalenessMs != 0 || x.SessionValues.GetDeferForeignKeys() {
 		return nil
 	}
-	if s.Role() < identity.RoleRead || s.store.IsDropped() || s.store.RefuseUnusable() != nil {
+	if s.Role() < identity.RoleRead || s.store.IsDropped() || s.store.RefuseUnusable() != nil || s.CheckMember() != nil {
 		return nil
 	}
 	level := cmp.Or(x.Level, s.level)

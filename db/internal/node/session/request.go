@@ -59,7 +59,12 @@ func (s *Session) accept(ctx context.Context, frame *sqlpb.ClientFrame, frameByt
 		if job != noJob && r.patient {
 			r.timeoutMs = 0
 		}
-		r.serve = func(ctx context.Context) *sqlpb.ServerFrame { return s.execute(ctx, f.Execute, job) }
+		r.serve = func(ctx context.Context) *sqlpb.ServerFrame {
+			if failed := s.CheckMember(); failed != nil {
+				return s.ErrorFrame(f.Execute.Id, failed)
+			}
+			return s.execute(ctx, f.Execute, job)
+		}
 	case *sqlpb.ClientFrame_Control:
 		r = request{id: f.Control.Id, kind: measure.ControlRequest, timeoutMs: f.Control.TimeoutMs, patient: frame.WaitMs != 0}
 		r.outlivesDrop = f.Control.Verb == "database"

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/datadir"
@@ -52,6 +53,8 @@ type Config struct {
 
 // Server serves the sessions of a node.
 type Server struct {
+	removal atomic.Pointer[error] // see RefuseRows
+
 	access    *access.Checker
 	clock     *cluster.Clock
 	cluster   *cluster.Cluster
@@ -180,9 +183,6 @@ func (sv *Server) OpenLocal(c Local) (driver.Stream, error) {
 		sv.serve(node.Context(), s)
 	})
 	if !started {
-		if why := sv.replica.Err(); errors.Is(why, replica.ErrRemoved) {
-			return nil, why
-		}
 		return nil, errNodeClosed
 	}
 	return client, nil
