@@ -120,7 +120,7 @@ func (s *supervisor) causeSnapshot(padded *Client) {
 		s.revive()
 		return learner.db.Status().Raft.Applied >= s.Node(1).db.Status().Raft.Commit
 	})
-	if s.failedFile() == "" && learner.db.Status().Snapshots.Chunks == 0 {
+	if s.failedFile() == "" && !strings.Contains(s.History.String(), "snapshot installed") {
 		s.Error("the learner has needed no snapshot")
 	}
 }
