@@ -7,6 +7,8 @@ package verify
 type reason struct{ pkg, names, why string }
 
 var reasons = []reason{
+	{"db/changes", "Config.Grown Log.ReleaseOldest Log.Size", "the feed gives space back on a full disk"},
+	{"raft/replica", "ErrSnapshotObsolete Replica.ExtraLogBytes", "snapshots and the log give space back"},
 	{"transport/wire/joinpb", "JoinRequest.ChosenPort JoinRequest.GetChosenPort JoinAnswer.PortTaken JoinAnswer.GetPortTaken",
 		"only the leader knows whether a stopped member has a port"},
 	{"db/sqlite", "Fuse Options.Fuse Conn.BypassCache", "only the binding sees the syncs and descriptors of SQLite"},
