@@ -140,11 +140,14 @@ func (s *supervisor) failedFile() string {
 	return ""
 }
 
-// do repeats a step that the failed sync has interrupted.
+// do repeats a step that the failed sync has interrupted. The failure of a new file of the log ends only the step.
 func (s *supervisor) do(step func() error) {
 	s.Helper()
+	before := s.failedFile()
 	err := step()
-	if s.revive() && err != nil {
+	isPartHit := s.failedFile() != before && strings.HasSuffix(s.failedFile(), ".part")
+	if (s.revive() || isPartHit) && err != nil {
+		time.Sleep(2 * time.Second) // until the log has made another file
 		err = step()
 	}
 	s.must(err)

@@ -16,5 +16,5 @@ func dropPages(file *os.File) error {
 	if err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		return &fs.PathError{Op: "fadvise", Path: file.Name(), Err: err}
 	}
-	return nil
+	return clearLostBlocks(file)
 }
