@@ -137,7 +137,7 @@ func (n *Node) awaitListen(ctx context.Context, s *sockets) error {
 }
 
 // moveToSparePort ends the use of the port that the system has chosen for a join. A member that publishes an address
-// replaces nobody.
+// replaces no other member.
 func (n *Node) moveToSparePort(ctx context.Context, s *sockets) error {
 	rule, members := n.addressRule(), n.memberAddresses()
 	place := *n.place.Load()

@@ -15,7 +15,7 @@ const (
 	// pollInterval is the time between two looks at the network while a new node waits.
 	pollInterval = time.Second
 	// ownNameWait is how long a new node waits for unknown names, one of which may be its own. Under an IP address it
-	// would not replace a predecessor with that name. It cannot wait for ever, because stopped containers have no name.
+	// would not replace a predecessor with that name. It cannot wait forever, because stopped containers have no name.
 	ownNameWait = 10 * time.Second
 )
 

@@ -30,7 +30,8 @@ func (j *Joiner) apply(ctx context.Context, conn net.PacketConn) error {
 	}
 	if j.init && j.join.Nodes == 0 && slices.ContainsFunc(j.join.Entries, address.IsName) {
 		j.log.Warn("set Config.InitNodes to the number of instances: if a name stands for several of them, "+
-			"and DNS does not list all yet, they can create separate clusters", "join", strings.Join(j.join.Entries, ","))
+			"and DNS does not list all yet, they can create separate clusters",
+			"join", strings.Join(j.join.Entries, ","))
 	}
 	joined := make(chan error, 1)
 	go func() { joined <- j.joinCluster(joining, a.findMembers) }()

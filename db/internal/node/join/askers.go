@@ -11,7 +11,7 @@ import (
 )
 
 // askerLifetime is how long an applicant remembers an asker. In this time it joins an asker that has created the
-// cluster, and afterwards one that has disappeared delays nobody.
+// cluster, and afterwards one that has disappeared no longer delays the founding.
 const askerLifetime = 30 * time.Second
 
 // askers contains the addresses of the nodes that have recently sent a query to an applicant. DNS may not list them.

@@ -110,17 +110,8 @@ func (mg *Manager) Admit(ctx context.Context, term raft.Term, request *joinpb.Jo
 	joiner := mg.cluster.MemberWithKey(key)
 	ctx = store.ForOperator(ctx) // the proof shows that an operator wants this node
 	if joiner == 0 {
-		absent := mg.absentAt(ctx, request.Address)
-		if request.ChosenPort && slices.ContainsFunc(absent, func(m cluster.Member) bool { return keepsPort(m, request) }) {
-			return &joinpb.JoinAnswer{PortTaken: true, Error: join.ErrPortTaken.Error()}, nil
-		}
-		for _, m := range absent { // the admission compares the texts of addresses
-			if failed := mg.SetAddress(ctx, term, m.ID, request.Address); failed != nil {
-				return nil, failed
-			}
-		}
-		if failed := mg.freeName(ctx, request); failed != nil {
-			return nil, failed
+		if refusal, failed := mg.vacate(ctx, term, request); refusal != nil || failed != nil {
+			return refusal, failed
 		}
 	}
 	if failed := mg.makeRoom(ctx, joiner); failed != nil {

@@ -11,6 +11,8 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/node/address"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
+	"github.com/rsqld/rsqld/db/internal/node/fault"
+	"github.com/rsqld/rsqld/db/internal/node/join"
 	"github.com/rsqld/rsqld/db/internal/node/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/joinpb"
@@ -18,6 +20,23 @@ import (
 
 // lookupTimeout limits the questions to DNS during an admission. A stopped container has no name.
 const lookupTimeout = 2 * time.Second
+
+// vacate prepares the absent members that have the address or the name of a new node for its admission. It returns an
+// answer if the node must choose another port instead.
+func (mg *Manager) vacate(
+	ctx context.Context, term raft.Term, request *joinpb.JoinRequest,
+) (*joinpb.JoinAnswer, *fault.Error) {
+	absent := mg.absentAt(ctx, request.Address)
+	if request.ChosenPort && slices.ContainsFunc(absent, func(m cluster.Member) bool { return keepsPort(m, request) }) {
+		return &joinpb.JoinAnswer{PortTaken: true, Error: join.ErrPortTaken.Error()}, nil
+	}
+	for _, m := range absent { // the admission compares the texts of addresses
+		if failed := mg.SetAddress(ctx, term, m.ID, request.Address); failed != nil {
+			return nil, failed
+		}
+	}
+	return nil, mg.freeName(ctx, request)
+}
 
 // absentAt returns the members at the address of a joining node that are not connected. One of the two may be known by
 // its name, and the other by its IP address.
