@@ -98,8 +98,9 @@ func (n *Node) openDatabases(ctx context.Context) (err error) {
 			break
 		}
 		if model.Damaged(err) {
-			return fmt.Errorf("opening the database: %w; if the other nodes have a quorum, move %s aside and let this "+
-				"node join again, and otherwise restore a backup", err, n.dir.Path)
+			return fmt.Errorf("opening the database: %w; after an I/O error, reboot first; "+
+				"if the other nodes have a quorum, move %s aside and let this node join again, "+
+				"and otherwise restore a backup", err, n.dir.Path)
 		}
 		if n.fuse.Err() != nil || !n.volume.LacksSpace(err) {
 			return fmt.Errorf("opening the database: %w", err)

@@ -42,8 +42,8 @@ type Config struct {
 	// Guard, if not nil, is asked before files are changed by their paths. Its error means that Dir leads to another
 	// directory for good.
 	Guard interface{ Check() error }
-	// Grown, if not nil, is called after each MiB of a batch. It may call ReleaseOldest.
-	Grown func()
+	// Disk, if not nil, is called after each MiB of a batch. It may call ReleaseOldest.
+	Disk interface{ RefillReserve() }
 }
 
 // guarded calls a function that changes files, unless the guard forbids it.
@@ -174,8 +174,8 @@ func (l *Log) newest() *file {
 // Add adds an event to the current batch. If its index is 0, that of all events of the batch must be, and readers get
 // the index of Finish.
 func (l *Log) Add(event []byte) {
-	if l.add(event) && l.config.Grown != nil {
-		l.config.Grown()
+	if l.add(event) && l.config.Disk != nil {
+		l.config.Disk.RefillReserve()
 	}
 }
 

@@ -29,7 +29,7 @@ func TestLeaderStaysBehindLongQueue(t *testing.T) {
 		leader := c.Leader()
 		leader.Exec("create table large(a)")
 		c.Network.Place(2*time.Millisecond, 0) // QUIC would take reordered packets for congestion
-		c.Network.Uplinks(rate, 400*time.Millisecond)
+		c.Network.limitUplinks(rate, 400*time.Millisecond)
 		c.keepsLeader(func() {
 			for range 10 {
 				begun := time.Now()

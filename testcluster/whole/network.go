@@ -129,9 +129,9 @@ func (n *Network) Place(members, clients time.Duration) {
 	n.members, n.outside = members, clients
 }
 
-// Uplinks connects each node through a router that sends rate bytes per second. The UDP packets to all peers share its
+// limitUplinks connects each node through a router that sends rate bytes per second. The UDP packets to all peers share its
 // queue, which drops those that would wait for longer than queue. Faults add to this, and Heal does not change it.
-func (n *Network) Uplinks(rate int, queue time.Duration) {
+func (n *Network) limitUplinks(rate int, queue time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.uplink, n.uplinkQueue, n.uplinkFree = rate, queue, make(map[int]time.Time)

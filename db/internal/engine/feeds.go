@@ -42,7 +42,7 @@ func (f *feeds) forget(id model.DatabaseID) {
 
 func (e *Engine) feedConfig(dir string, log *slog.Logger) changes.Config {
 	return changes.Config{
-		Dir: dir, MaxBytes: e.config.MaxChangesBytes, Logger: log, Guard: e.config.Guard, Grown: e.disk.RefillReserve,
+		Dir: dir, MaxBytes: e.config.MaxChangesBytes, Logger: log, Guard: e.config.Guard, Disk: e.disk,
 	}
 }
 

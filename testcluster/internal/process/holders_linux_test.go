@@ -165,6 +165,25 @@ func TestHoldersOfSpace(t *testing.T) {
 	}
 }
 
+// Neither a write that can never fit nor a backup costs another database its recorded changes.
+func TestFeedOutlastsRefusedWork(t *testing.T) {
+	long(t)
+	t.Parallel()
+	p := nodeWithRows(t)
+	holdFeed("other")(t, p)
+	p.fillDiskExcept(34 << 20)
+	if err := send(t.Context(), p, driver.Request{SQL: insertMiB(500)}); !errors.Is(err, driver.ErrDiskFull) {
+		t.Errorf("the write returns %v", err)
+	}
+	printed, code := p.subcommand("backup", filepath.Join(t.TempDir(), "backup.sqlite"))
+	if code == 0 || !strings.Contains(printed, "MiB of the change feed") {
+		t.Errorf("the backup exits with %d: %s", code, printed)
+	}
+	if strings.Contains(p.Logs.String(), "deleted the oldest recorded changes") {
+		t.Error("the feed has lost changes")
+	}
+}
+
 // The log releases its space with a delay. Work that needs it succeeds at the first attempt anyway.
 func TestWorkAwaitsTheLog(t *testing.T) {
 	long(t)

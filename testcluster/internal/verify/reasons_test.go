@@ -7,7 +7,7 @@ package verify
 type reason struct{ pkg, names, why string }
 
 var reasons = []reason{
-	{"db/changes", "Config.Grown Log.ReleaseOldest Log.Size", "the feed gives space back on a full disk"},
+	{"db/changes", "Config.Disk Log.ReleaseOldest Log.Size", "the feed gives space back on a full disk"},
 	{"raft/replica", "ErrSnapshotObsolete Replica.ExtraLogBytes", "snapshots and the log give space back"},
 	{"transport/wire/joinpb", "JoinRequest.ChosenPort JoinRequest.GetChosenPort JoinAnswer.PortTaken JoinAnswer.GetPortTaken",
 		"only the leader knows whether a stopped member has a port"},

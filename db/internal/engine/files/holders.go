@@ -23,6 +23,13 @@ const (
 	ranks
 )
 
+// A request names the first Rank that keeps its space. Nothing can replace recorded changes, and all nodes would lose
+// them together. So feeds do not give way to copies, nor to large work that may yet turn out not to fit.
+const (
+	AllHolders  = ranks
+	ExceptFeeds = ChangeFeeds
+)
+
 // Holder has files that it can give up. Its methods are called concurrently, and by writers, so they must not wait for
 // a writer or for the applier.
 type Holder interface {
@@ -60,17 +67,17 @@ func (hs *Holders) before(end Rank) (list []Holder) {
 
 // Release frees the bytes that are missing. It frees nothing if all holders together have too few, because a request
 // that fails anyway must cost nothing.
-func (hs *Holders) Release(missing func() int64) {
+func (hs *Holders) Release(keeps Rank, missing func() int64) {
 	hs.releasing.Lock()
 	defer hs.releasing.Unlock()
-	releaseIfEnough(hs.before(ranks), missing())
+	releaseIfEnough(hs.before(keeps), missing())
 }
 
 // Refill frees as many of the missing bytes as possible. It is for the reserve, of which each part helps a deletion.
-func (hs *Holders) Refill(missing func() int64) {
+func (hs *Holders) Refill(keeps Rank, missing func() int64) {
 	hs.releasing.Lock()
 	defer hs.releasing.Unlock()
-	release(hs.before(ranks), missing())
+	release(hs.before(keeps), missing())
 }
 
 // Await waits until the released space is free, and reports whether any has recently become free with a delay. A writer

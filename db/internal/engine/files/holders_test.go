@@ -16,16 +16,19 @@ func (h *heap) Release(bytes int64) { *h -= min(*h, heap(bytes)) }
 // Holders release in their order, only for a need that can be met, and once for all who have that need.
 func TestHolders(t *testing.T) {
 	for _, c := range []struct {
-		ask    func(*Holders, func() int64)
+		ask    func(*Holders, Rank, func() int64)
+		keeps  Rank
 		wanted heap
 		left   [ranks]heap
 	}{
-		{(*Holders).Release, 0, [...]heap{10, 10, 10, 10}},
-		{(*Holders).Release, 15, [...]heap{0, 5, 10, 10}},
-		{(*Holders).Release, 40, [...]heap{0, 0, 0, 0}},
-		{(*Holders).Release, 41, [...]heap{10, 10, 10, 10}},
-		{(*Holders).Refill, 25, [...]heap{0, 0, 5, 10}},
-		{(*Holders).Refill, 41, [...]heap{0, 0, 0, 0}},
+		{(*Holders).Release, AllHolders, 0, [...]heap{10, 10, 10, 10}},
+		{(*Holders).Release, AllHolders, 15, [...]heap{0, 5, 10, 10}},
+		{(*Holders).Release, AllHolders, 40, [...]heap{0, 0, 0, 0}},
+		{(*Holders).Release, AllHolders, 41, [...]heap{10, 10, 10, 10}},
+		{(*Holders).Refill, AllHolders, 25, [...]heap{0, 0, 5, 10}},
+		{(*Holders).Refill, AllHolders, 41, [...]heap{0, 0, 0, 0}},
+		{(*Holders).Release, ExceptFeeds, 31, [...]heap{10, 10, 10, 10}},
+		{(*Holders).Refill, ExceptFeeds, 31, [...]heap{0, 0, 0, 10}},
 	} {
 		var hs Holders
 		held := [...]heap{10, 10, 10, 10}
@@ -35,7 +38,7 @@ func TestHolders(t *testing.T) {
 		missing := func() int64 { return int64(c.wanted - (40 - held[0] - held[1] - held[2] - held[3])) }
 		var requests sync.WaitGroup
 		for range 8 {
-			requests.Go(func() { c.ask(&hs, missing) })
+			requests.Go(func() { c.ask(&hs, c.keeps, missing) })
 		}
 		requests.Wait()
 		if held != c.left {

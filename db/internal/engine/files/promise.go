@@ -55,7 +55,7 @@ func (d *Disk) WriteCopy(to io.Writer, from io.ReaderAt, size int64) error {
 func (d *Disk) claim(bytes int64) error {
 	d.claiming.Lock()
 	defer d.claiming.Unlock()
-	err := d.makeRoomIn(d.SnapshotDir, "copy", bytes)
+	err := d.makeRoomIn(d.SnapshotDir, "copy", ExceptFeeds, bytes)
 	if err == nil {
 		d.claimed.Add(bytes)
 	}

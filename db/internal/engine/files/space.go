@@ -82,28 +82,34 @@ func (d *Disk) missing(dir string, bytes int64) int64 {
 }
 
 // Provide lets the holders release what is missing for so many free bytes, and returns the free bytes afterwards.
-func (d *Disk) Provide(bytes int64) (free int64, err error) { return d.provideIn(d.Dir, bytes) }
+func (d *Disk) Provide(keeps Rank, bytes int64) (free int64, err error) {
+	return d.provideIn(d.Dir, keeps, bytes)
+}
 
-func (d *Disk) provideIn(dir string, bytes int64) (int64, error) {
+func (d *Disk) provideIn(dir string, keeps Rank, bytes int64) (int64, error) {
 	if free, err := d.freeIn(dir); err != nil || free >= bytes {
 		return free, err
 	}
-	d.Holders.Release(func() int64 { return d.missing(dir, bytes) })
+	d.Holders.Release(keeps, func() int64 { return d.missing(dir, bytes) })
 	return d.freeIn(dir)
 }
 
 // RefillReserve lets the holders release what they have of the reserve.
-func (d *Disk) RefillReserve() { d.Holders.Refill(func() int64 { return d.missing(d.Dir, d.Reserve) }) }
+func (d *Disk) RefillReserve() {
+	d.Holders.Refill(AllHolders, func() int64 { return d.missing(d.Dir, d.Reserve) })
+}
 
 // CheckRoom returns an error if a file of this size beside the databases would fill the disk. The error calls the file
 // what. It releases nothing.
 func (d *Disk) CheckRoom(what string, bytes int64) error { return d.checkRoomIn(d.Dir, what, bytes) }
 
 // MakeRoom lets the holders release the space for a file, and returns the error of CheckRoom if it is not free at once.
-func (d *Disk) MakeRoom(what string, bytes int64) error { return d.makeRoomIn(d.Dir, what, bytes) }
+func (d *Disk) MakeRoom(what string, bytes int64) error {
+	return d.makeRoomIn(d.Dir, what, AllHolders, bytes)
+}
 
-func (d *Disk) makeRoomIn(dir, what string, bytes int64) error {
-	if free, err := d.provideIn(dir, bytes+d.Reserve); err != nil || free >= bytes+d.Reserve {
+func (d *Disk) makeRoomIn(dir, what string, keeps Rank, bytes int64) error {
+	if free, err := d.provideIn(dir, keeps, bytes+d.Reserve); err != nil || free >= bytes+d.Reserve {
 		return err
 	}
 	return d.checkRoomIn(dir, what, bytes)

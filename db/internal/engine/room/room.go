@@ -71,7 +71,7 @@ func (r *Room) Check(f sqlite.Footprint, usesReserve bool) error {
 		limit := model.TooLarge("--temp-max-bytes", r.MaxTempBytes, "bytes in temporary files")
 		return fmt.Errorf("%w: %w", files.ErrTempSpace, limit)
 	}
-	return r.fit(max(0, f.Log-logSize)+max(f.Growth, (f.Changed+temp)/spareShare), usesReserve)
+	return r.fit(r.holdersFor(f.Changed+temp), max(0, f.Log-logSize)+max(f.Growth, (f.Changed+temp)/spareShare), usesReserve)
 }
 
 // Keep is Check for a transaction that only awaits its entry. No other write gets its space, until the writer is opened
@@ -81,7 +81,7 @@ func (r *Room) Keep(f sqlite.Footprint, usesReserve bool) error {
 		return err
 	}
 	r.Disk.Promise(r.File(), f.Size)
-	return r.fit(0, usesReserve) // another database may have taken the space meanwhile
+	return r.fit(files.AllHolders, 0, usesReserve) // another database may have taken the space meanwhile
 }
 
 // leastChecked is the growth in bytes from which a commit is worth a look at the disk.
@@ -99,20 +99,29 @@ func (r *Room) CheckCommit(conn *sqlite.Conn) error {
 	}
 	f := conn.Footprint()
 	r.Disk.Promise(r.File(), f.Size) // as its rehearsal may have done
-	err = r.fit(max(1, f.Log-logSize), true)
+	err = r.fit(files.AllHolders, max(1, f.Log-logSize), true)
 	if err != nil {
 		r.Disk.Promise(r.File(), f.Size-f.Growth)
 	}
 	return err
 }
 
+// holdersFor returns who gives way to a running write that has so many bytes by now. A runaway write must not take the
+// change feeds of all databases before it fails.
+func (r *Room) holdersFor(bytes int64) files.Rank {
+	if bytes > r.Disk.Reserve {
+		return files.ExceptFeeds
+	}
+	return files.AllHolders
+}
+
 // fit returns an error unless so many bytes are free, or can be released at once.
-func (r *Room) fit(bytes int64, usesReserve bool) error {
+func (r *Room) fit(keeps files.Rank, bytes int64, usesReserve bool) error {
 	reserve := r.Disk.Reserve
 	if usesReserve {
-		reserve = 0
+		keeps, reserve = files.AllHolders, 0 // a deletion is no larger than its database
 	}
-	free, err := r.Disk.Provide(bytes + reserve)
+	free, err := r.Disk.Provide(keeps, bytes+reserve)
 	if err != nil || free-reserve >= bytes { // a node that cannot learn its space logs that
 		return nil
 	}
@@ -131,9 +140,10 @@ func (r *Room) Widen() bool {
 		return false
 	}
 	wanted := free + free/4 + leastChecked
-	free, err = r.Disk.Provide(wanted)
+	keeps := r.holdersFor(free / 2)
+	free, err = r.Disk.Provide(keeps, wanted)
 	if free < wanted && r.Disk.Holders.Await() {
-		free, err = r.Disk.Provide(wanted)
+		free, err = r.Disk.Provide(keeps, wanted)
 	}
 	return err == nil && free >= wanted
 }

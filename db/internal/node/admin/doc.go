@@ -8,7 +8,7 @@
 //   - admit: relays a join request to the leader
 //   - announce, address-hints, http: publish a new address or name; exchange known addresses; ask for the HTTP address
 //   - authority, authority_key: ask which authorities a node uses; request the key of the newest one
-//   - release BYTES: ask a voter to make so much of its disk free
+//   - release BYTES write|file: ask a voter to make so much of its disk free
 //   - extent: ask for the applied index, the size of a snapshot, and whether the node can send one
 //   - chain, verified: ask for the hash of the results up to an index; ask for the progress of verify
 //   - chains, hashes: ask for the result chain of each database; for its hash in a verification that has ended

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/node/disk"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/internal/node/heal"
 	"github.com/rsqld/rsqld/db/internal/node/session"
@@ -112,7 +113,7 @@ func (c *caller) release(_ context.Context, _ raft.Term, args []string) (*sessio
 	if err != nil {
 		return nil, fault.Protocol("%.40q is not a size in bytes", args[0])
 	}
-	return rows.Encode(c.admin.disk.Release(int64(free))), nil
+	return rows.Encode(c.admin.disk.Release(int64(free), disk.Purpose(args[1]))), nil
 }
 
 // copyDatabase implements the verb by which a peer requests the named database with an ID, as of an index or a later one. The

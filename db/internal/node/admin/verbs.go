@@ -91,7 +91,7 @@ var Verbs = map[string]verb{
 	"cancel_here":    {Role: identity.RoleAdmin, peers: true, Minimum: 1, maximum: 1, run: (*caller).cancelHere},
 	"snapshot":       {Role: identity.RoleAdmin, peers: true, Learner: true, Minimum: 1, maximum: 1, run: (*caller).snapshot},
 	"copy":           {Role: identity.RoleAdmin, peers: true, Learner: true, Minimum: 2, maximum: 2, stream: (*caller).copyDatabase},
-	"release":        {Role: identity.RoleAdmin, peers: true, Minimum: 1, maximum: 1, run: (*caller).release},
+	"release":        {Role: identity.RoleAdmin, peers: true, Minimum: 2, maximum: 2, run: (*caller).release},
 	"extent":         {Role: identity.RoleAdmin, peers: true, Learner: true, run: (*caller).extent},
 	"backup":         {audited: true, Role: identity.RoleAdmin, bound: true, maximum: 2, stream: (*caller).backup},
 	"prepare":        {Role: identity.RoleRead, bound: true, Minimum: 1, maximum: 1, stream: (*caller).prepare},

@@ -6,6 +6,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire"
 )
@@ -23,9 +24,22 @@ type Released struct {
 	Usage string `column:"usage"`
 }
 
+// Purpose is what a request needs space for, and the second argument of the verb release.
+type Purpose string
+
+// The change feeds give way only for a write.
+const (
+	ForWrite Purpose = "write"
+	ForFile  Purpose = "file"
+)
+
 // Release makes so many bytes of this node's disk free, if its holders can spare enough.
-func (m *Monitor) Release(free int64) Released {
-	wasDelayed := m.volume.Provide(&engine.DiskOf(m.databases).Holders, free+m.databases.Owed())
+func (m *Monitor) Release(free int64, p Purpose) Released {
+	keeps := files.ExceptFeeds
+	if p == ForWrite {
+		keeps = files.AllHolders
+	}
+	wasDelayed := m.volume.Provide(&engine.DiskOf(m.databases).Holders, keeps, free+m.databases.Owed())
 	s := m.Check()
 	return Released{s.Free, s.Reserve, s.Room, s.Applied, wasDelayed, m.volume.Usage()}
 }
@@ -81,10 +95,21 @@ func (m *Monitor) KeepReserve(s wire.Space) {
 	case m.lackingSince.IsZero():
 		m.lackingSince = time.Now()
 	case time.Since(m.lackingSince) > SpaceInterval/2:
-		engine.DiskOf(m.databases).Holders.Refill(func() int64 {
+		keeps := files.ExceptFeeds // a sort or a backup may come close to the reserve, and then ends
+		if m.isFull() && time.Since(m.lackingSince) > 3*SpaceInterval/2 {
+			keeps = files.AllHolders
+		}
+		engine.DiskOf(m.databases).Holders.Refill(keeps, func() int64 {
 			return m.volume.missing(int64(s.Reserve+margin) + 1 + m.databases.Owed())
 		})
 	}
+}
+
+// isFull reports whether this node has reached its reserve, and has not regained the margin.
+func (m *Monitor) isFull() bool {
+	m.space.checking.Lock()
+	defer m.space.checking.Unlock()
+	return m.space.level == noSpace
 }
 
 // describe describes the full disk of a member for an error.

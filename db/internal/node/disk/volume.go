@@ -61,13 +61,13 @@ func (v *Volume) missing(bytes int64) int64 {
 
 // Provide lets the holders release what is missing for so many free bytes, and waits for it. Its result is that of
 // files.Holders.Await.
-func (v *Volume) Provide(holders *files.Holders, bytes int64) (wasDelayed bool) {
+func (v *Volume) Provide(holders *files.Holders, keeps files.Rank, bytes int64) (wasDelayed bool) {
 	missing := func() int64 { return v.missing(bytes) }
-	holders.Release(missing)
+	holders.Release(keeps, missing)
 	if !holders.Await() {
 		return false
 	}
-	holders.Release(missing) // the log may have freed less than it has estimated
+	holders.Release(keeps, missing) // the log may have freed less than it has estimated
 	return true
 }
 

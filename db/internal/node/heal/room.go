@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/disk"
 	"github.com/rsqld/rsqld/db/internal/node/task"
@@ -83,7 +84,7 @@ const (
 
 // fitOf returns how so many bytes of a snapshot fit on this node's disk. All holders yield before its rows do.
 func (hl *Healer) fitOf(bytes int64) snapshotFit {
-	hl.volume.Provide(&engine.DiskOf(hl.databases).Holders, bytes+disk.DeleteBytes)
+	hl.volume.Provide(&engine.DiskOf(hl.databases).Holders, files.AllHolders, bytes+disk.DeleteBytes)
 	switch free, _, unknown := hl.volume.Space(); {
 	case unknown != nil, free >= bytes+disk.DeleteBytes:
 		return fitsBeside

@@ -24,19 +24,20 @@ func (sh *shared) makeSpace(ctx context.Context, c *commandpb.Command, bytes uin
 	if reserved, failed := sh.disk.CheckSpace(c, bytes); failed == nil {
 		return reserved, nil
 	}
-	sh.releaseSpace(ctx, sh.disk.LacksForWrite(c, bytes))
+	sh.releaseSpace(ctx, disk.ForWrite, sh.disk.LacksForWrite(c, bytes))
 	return sh.disk.CheckSpace(c, bytes)
 }
 
 // releaseSpace asks members to release space, and waits for it. It reports disk.Released.WasDelayed of any of them.
-func (sh *shared) releaseSpace(ctx context.Context, lacks disk.Lacks) (wasDelayed bool) {
+func (sh *shared) releaseSpace(ctx context.Context, p disk.Purpose, lacks disk.Lacks) (wasDelayed bool) {
 	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
 	defer cancel()
 	return slices.Contains(task.InParallel(slices.Sorted(maps.Keys(lacks)), func(id raft.ID) bool {
 		if id == sh.self.Node {
-			return sh.disk.Release(int64(lacks[id])).WasDelayed
+			return sh.disk.Release(int64(lacks[id]), p).WasDelayed
 		}
-		r, failed := cluster.QueryOne[disk.Released](ctx, sh.cluster, id, "release", strconv.FormatUint(lacks[id], 10))
+		r, failed := cluster.QueryOne[disk.Released](ctx, sh.cluster, id, "release",
+			strconv.FormatUint(lacks[id], 10), string(p))
 		if failed != nil { // as from a program without the verb; the member remains full
 			sh.log.Debug("a member has released no space", "node", sh.self.Node, "peer", id, "err", failed)
 			return false

@@ -13,6 +13,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
+	"github.com/rsqld/rsqld/db/internal/node/disk"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/internal/node/task"
 	"github.com/rsqld/rsqld/db/restore"
@@ -209,7 +210,7 @@ func (us *Uploads) Prepare(ctx context.Context, term raft.Term, f file) *fault.E
 		}
 	}
 	us.disk.Check()
-	us.releaseSpace(ctx, us.disk.LacksForFile(uint64(f.Size)))
+	us.releaseSpace(ctx, disk.ForFile, us.disk.LacksForFile(uint64(f.Size)))
 	return us.disk.AwaitFileSpace(ctx, uint64(f.Size))
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/room"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
+	"github.com/rsqld/rsqld/db/internal/node/disk"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/internal/node/task"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -169,7 +170,7 @@ func (w *write) rehearse(ctx context.Context) {
 func (w *write) awaitsSpace(ctx context.Context) bool {
 	isFirst := !w.hasAwaitedSpace
 	w.hasAwaitedSpace = true
-	return isFirst && w.store.releaseSpace(ctx, w.store.disk.NoLacks())
+	return isFirst && w.store.releaseSpace(ctx, disk.ForWrite, w.store.disk.NoLacks())
 }
 
 // noteWeight remembers the result of a trial for the next scripts.
