@@ -198,14 +198,14 @@ func TestRepeatedOnFullDisk(t *testing.T) {
 	}
 }
 
-// A follower releases its change feed for a file that then fits, and keeps it for one that cannot.
+// Followers release their change feeds for a write that then fits, and keep them for a file.
 func TestFollowerReleasesSpace(t *testing.T) {
 	t.Parallel()
-	var tight atomic.Int64 // the node whose disk has 6 MiB for its feed, besides the reserve
+	var leader atomic.Int64 // once it is set, the disks of the others have 6 MiB for their feeds, besides the reserve
 	configure := func(node int, config *db.Config) {
 		config.DiskReserve = 4 << 20
 		config.DiskSpace = func() (free, size int64, err error) {
-			if tight.Load() != int64(node) {
+			if leader.Load() == 0 || leader.Load() == int64(node) {
 				return fakeDiskSize, fakeDiskSize, nil
 			}
 			free = 10 << 20
@@ -226,12 +226,11 @@ func TestFollowerReleasesSpace(t *testing.T) {
 		for range 4 {
 			mustRun(t, conn, "insert into t values(zeroblob(1 << 20))")
 		}
-		tight.Store(int64((c.leader()+1)%3 + 1))
+		leader.Store(int64(c.leader() + 1))
 		time.Sleep(5 * time.Second) // until the leader knows
 		sum := strings.Repeat("0", 64)
-		refuses(t, conn, "4 MiB of the change feed", "upload", sum, fmt.Sprint(7<<20), "0", "x")
-		_, err = control(t, conn, "upload", sum, fmt.Sprint(5<<20), "0", "x")
-		noError(t, err)
+		refuses(t, conn, "4 MiB of the change feed", "upload", sum, fmt.Sprint(5<<20), "0", "x")
+		mustRun(t, conn, "insert into t values(zeroblob(2 << 20))")
 	})
 }
 
