@@ -36,7 +36,7 @@ func TestReplacedFilesYield(t *testing.T) {
 		var holders files.Holders
 		holders.Set(files.ReplacedFiles, k)
 		yields := k.Spare() >= c.wanted
-		holders.Release(func() int64 { return c.wanted })
+		holders.Release(files.AllHolders, func() int64 { return c.wanted })
 		_, missing := os.Stat(dir.File("old.sqlite"))
 		kept := k.History.Incidents()[0].Kept
 		if yields != c.yields || (missing != nil) != yields || (kept == "") != yields {
