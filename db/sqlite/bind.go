@@ -142,18 +142,18 @@ func (s *Stmt) ParamName(i int) string {
 // ParamNames returns ParamName for all parameters. It reads SQLite's list of names once, and not once for each of them.
 func (s *Stmt) ParamNames() []string {
 	names := make([]string, s.ParamCount())
-	if !s.c.lib.isNewest() {
+	if s.c.basic {
 		for i := range names {
 			names[i] = s.ParamName(i + 1)
 		}
 		return names
 	}
-	if len(names) == 0 || at[lib.TVdbe](s.handle).FpVList == 0 {
+	if len(names) == 0 || *s.c.lib.Names.of(s.handle) == 0 {
 		return names
 	}
 	// The list consists of integers: its capacity, its length, and for each name a number, a length and the text
 	// (util.c).
-	address := at[lib.TVdbe](s.handle).FpVList
+	address := *s.c.lib.Names.of(s.handle)
 	list := unsafe.Slice(at[int32](address), *at[int32](address + 4))
 	for i := int32(2); int(i) < len(list); i += list[i+1] {
 		if name := &names[list[i]-1]; *name == "" {

@@ -60,7 +60,7 @@ func describeBuild(info *debug.BuildInfo) string {
 
 // testVersion refuses a module modernc.org/sqlite that brings another SQLite.
 func (l *Library) testVersion() error {
-	if l.isNewest() && l.Version != testedSQLite {
+	if l.Revision == newest.Revision && l.Version != testedSQLite {
 		return fmt.Errorf("rsqld needs SQLite %s, because %s could write other rows", testedSQLite, l.Version)
 	}
 	return nil

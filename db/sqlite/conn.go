@@ -22,6 +22,9 @@ type Conn struct {
 	mem uintptr // a block of C memory, see the layout below
 	vfs *vfs    // nil if the connection uses the base VFS
 
+	// basic is Options.Basic.
+	basic bool
+
 	// thread is the state of the allocator for this connection. It is nil without Options.Memory.
 	thread *thread
 
@@ -31,6 +34,7 @@ type Conn struct {
 	authorizer authorizer
 	hooks      hooks
 	isolation  isolation
+	watch      watch
 	like       like
 	defaults   Defaults
 	// switches are those of SetSwitches. lacksLocalTime reports that NoLocalTime has caused the next error.
@@ -93,6 +97,7 @@ var openConns sync.Map // *libc.TLS → *Conn
 // The caller must close the connection.
 func Open(path string, o Options) (*Conn, error) {
 	c := &Conn{lib: cmp.Or(o.Library, Newest), statements: map[*Stmt]struct{}{}}
+	c.basic = o.Basic || !c.lib.isExtended()
 	if err := c.lib.start(); err != nil {
 		return nil, err
 	}
@@ -146,6 +151,11 @@ func (c *Conn) open(path string, o Options) error {
 	}
 	if !o.NoSeries {
 		if err := c.installSeries(); err != nil {
+			return err
+		}
+	}
+	if o.WatchInexact || o.Mathematics != nil {
+		if err := c.installInexact(o.Mathematics); err != nil {
 			return err
 		}
 	}

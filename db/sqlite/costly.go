@@ -105,25 +105,32 @@ type (
 // installSnippet makes snippet() see only the first matches of a row.
 func (c *Conn) installSnippet() error {
 	s := &c.lib.snippet
-	for p := at[lib.TFts5Global](c.module("fts5").FpAux).FpAux; p != 0; p = at[lib.TFts5Auxiliary](p).FpNext {
-		f := at[lib.TFts5Auxiliary](p)
-		if string(terminated(f.FzFunc)) != "snippet" {
-			continue
-		}
-		s.replace.Do(func() {
-			builtin := function[extensionFunction](f.FxFunc)
-			s.function = func(tls *libc.TLS, api, fts, ctx uintptr, argc int32, argv uintptr) {
-				if s.copy.Do(func() { s.copyAPI(tls, api) }); s.api == 0 {
-					c.lib.ResultErrorNoMem(tls, ctx)
-					return
-				}
-				builtin(tls, s.api, fts, ctx, argc, argv)
-			}
-		})
-		f.FxFunc = pointer(s.function)
-		return nil
+	f, err := c.auxiliary("snippet")
+	if err != nil {
+		return err
 	}
-	return fmt.Errorf("fts5 has no function snippet")
+	s.replace.Do(func() {
+		builtin := function[extensionFunction](f.FxFunc)
+		s.function = func(tls *libc.TLS, api, fts, ctx uintptr, argc int32, argv uintptr) {
+			if s.copy.Do(func() { s.copyAPI(tls, api) }); s.api == 0 {
+				c.lib.ResultErrorNoMem(tls, ctx)
+				return
+			}
+			builtin(tls, s.api, fts, ctx, argc, argv)
+		}
+	})
+	f.FxFunc = pointer(s.function)
+	return nil
+}
+
+// auxiliary returns the connection's definition of an auxiliary function of FTS5.
+func (c *Conn) auxiliary(name string) (*lib.TFts5Auxiliary, error) {
+	for p := at[lib.TFts5Global](c.module("fts5").FpAux).FpAux; p != 0; p = at[lib.TFts5Auxiliary](p).FpNext {
+		if f := at[lib.TFts5Auxiliary](p); string(terminated(f.FzFunc)) == name {
+			return f, nil
+		}
+	}
+	return nil, fmt.Errorf("fts5 has no function %s", name)
 }
 
 // copyAPI copies the functions that FTS5 passes to auxiliary functions, and limits the number of matches.

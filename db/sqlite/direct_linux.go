@@ -4,13 +4,12 @@ import (
 	"errors"
 
 	"golang.org/x/sys/unix"
-	lib "modernc.org/sqlite/lib"
 )
 
 // readDirect reads a file of the base VFS with O_DIRECT, for which the kernel first writes the changed pages of the
 // range. It restores the flags, because SQLite passes descriptors on to later connections.
 func readDirect(file uintptr, b []byte, offset int64) (n int, err error) {
-	fd := uintptr(at[lib.TunixFile](file).Fh)
+	fd := uintptr(at[systemFile](file).Fh)
 	flags, err := unix.FcntlInt(fd, unix.F_GETFL, 0)
 	if err != nil {
 		return 0, err

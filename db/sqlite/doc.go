@@ -28,7 +28,7 @@
 //     and Options.BoundedText limits the duration of single steps on long texts.
 //
 // Some of this depends on undocumented behavior of SQLite. [Library.SelfTest] checks it. [Library.Fingerprint] is a hash
-// of what could still differ between nodes.
+// of what could still differ between nodes, and [Effects] show whether it has differed in a statement.
 //
 // # Versions
 //

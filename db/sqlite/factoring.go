@@ -5,9 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"unsafe"
-
-	lib "modernc.org/sqlite/lib"
 
 	"github.com/rsqld/rsqld/db/sqltext"
 )
@@ -21,9 +18,9 @@ import (
 const maxFactored = 2000
 
 // LimitFactoring sets whether statements with thousands of constant operands are compiled in linear time. They then
-// compute their constants at each use, which changes their steps but not their rows. It affects only the newest SQLite,
-// and needs an authorizer. It does not affect cached statements.
-func (c *Conn) LimitFactoring(on bool) { c.limitsFactoring = on && c.lib.isNewest() }
+// compute their constants at each use, which changes their steps but not their rows. It needs an authorizer, and
+// does not affect cached statements.
+func (c *Conn) LimitFactoring(on bool) { c.limitsFactoring = on && !c.basic }
 
 // hasManyOperands reports whether a statement has too many constants for factoring. SQLite does not factor those of a
 // row of VALUES that has only constants, and those of such a list after IN unless it is short.
@@ -90,7 +87,7 @@ func isConstant(t sqltext.Token) bool {
 
 // stopFactoring clears Parse.okConstFactor of the statement that is being compiled. SelfTest checks its position.
 func (c *Conn) stopFactoring() {
-	const bitFields = (unsafe.Offsetof(parse.FeOrconf) + 2) &^ 1
+	bitFields := uintptr(c.lib.OnConflict+2) &^ 1
 	okConstFactor := uint16(1 << 7)
 	if isBigEndian := binary.NativeEndian.Uint16([]byte{0, 1}) == 1; isBigEndian {
 		okConstFactor = 1 << 8
@@ -102,7 +99,7 @@ func (c *Conn) stopFactoring() {
 
 // testFactoring checks that stopFactoring makes a constant part of the program before its end.
 func testFactoring(c *Conn, _ *Clock) error {
-	if !c.lib.isNewest() {
+	if c.basic {
 		return nil
 	}
 	c.SetAuthorizer("", func(Action) Decision { return Allow })
@@ -125,7 +122,7 @@ func testFactoring(c *Conn, _ *Clock) error {
 func (s *Stmt) factored() (count int) {
 	program := s.c.lib.program(s.handle)
 	for _, op := range program[program[0].p2:] {
-		if op.opcode == lib.OP_Integer {
+		if op.opcode == s.c.lib.Opcodes.Integer {
 			count++
 		}
 	}

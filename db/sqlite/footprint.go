@@ -14,9 +14,9 @@ type Footprint struct {
 	Log, Changed int64
 }
 
-// pager returns the pager of the main database. It is nil except with the newest SQLite.
+// pager returns the pager of the main database. It is nil with Options.Basic.
 func (c *Conn) pager() (_ *lib.TPager, pages int64) {
-	if c.db == 0 || !c.lib.isNewest() {
+	if c.db == 0 || c.basic {
 		return nil, 0
 	}
 	tree := at[lib.TBtShared](at[lib.TBtree](at[lib.TDb](*c.lib.Databases.of(c.db)).FpBt).FpBt)
@@ -35,7 +35,7 @@ func (c *Conn) Extent() (size, growth int64) {
 	return pages * p.FpageSize, growth * p.FpageSize
 }
 
-// Footprint executes no SQL, so callbacks may call it. The result is zero except with the newest SQLite.
+// Footprint executes no SQL, so callbacks may call it.
 func (c *Conn) Footprint() (f Footprint) {
 	f.Size, f.Growth = c.Extent()
 	p, _ := c.pager()
@@ -43,8 +43,8 @@ func (c *Conn) Footprint() (f Footprint) {
 		return f
 	}
 	// The connection's header of the log includes the frames of its transaction, and the shared header does not.
-	log := at[lib.TWal](p.FpWal)
-	frames, committed := int64(log.Fhdr.FmxFrame), int64(at[lib.TWalIndexHdr](*at[uintptr](log.FapWiData)).FmxFrame)
+	shared := at[lib.TWalIndexHdr](*at[uintptr](*c.lib.WALIndex.of(p.FpWal)))
+	frames, committed := int64(*c.lib.Frames.of(p.FpWal)), int64(shared.FmxFrame)
 	for page := at[lib.TPCache](p.FpPCache).FpDirty; page != 0; page = at[lib.TPgHdr](page).FpDirtyNext {
 		frames++
 	}

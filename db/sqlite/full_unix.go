@@ -2,11 +2,7 @@
 
 package sqlite
 
-import (
-	"syscall"
-
-	lib "modernc.org/sqlite/lib"
-)
+import "syscall"
 
 // outOfSpace reports whether the last write to a file of the base VFS failed because a quota or the limit on the size
 // of files was exceeded. SQLite itself recognizes only ENOSPC. All three are temporary conditions: the write succeeds
@@ -20,4 +16,4 @@ func outOfSpace(file uintptr) bool {
 }
 
 // lastErrno returns the last error of the system for a file of the base VFS.
-func lastErrno(file uintptr) syscall.Errno { return syscall.Errno(at[lib.TunixFile](file).FlastErrno) }
+func lastErrno(file uintptr) syscall.Errno { return syscall.Errno(at[systemFile](file).FlastErrno) }

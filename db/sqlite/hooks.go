@@ -39,6 +39,9 @@ type hooks struct {
 // arrives just before the first step.
 func (c *Conn) installHooks() {
 	c.hooks.updateCallback = func(_ *libc.TLS, _ uintptr, op int32, _, table uintptr, rowid int64) {
+		if c.watch.rows {
+			c.watchRowID(op, table, rowid)
+		}
 		c.hooks.update(Update{Op: Op(op), RowID: rowid, table: table})
 	}
 	c.hooks.progressCallback = func(*libc.TLS, uintptr) int32 {
@@ -61,7 +64,12 @@ func (c *Conn) installHooks() {
 		return 1
 	}
 	c.hooks.changeCallback = func(_ *libc.TLS, _, _ uintptr, op int32, database, _ uintptr, before, after int64) {
-		c.hooks.change(&Change{Op: Op(op), conn: c, database: database, before: before, after: after})
+		if c.watch.values {
+			c.watchValues(Op(op))
+		}
+		if c.hooks.change != nil {
+			c.hooks.change(&Change{Op: Op(op), conn: c, database: database, before: before, after: after})
+		}
 	}
 	c.setProgress(defaultProgressSteps)
 }

@@ -27,25 +27,25 @@ type isolation struct {
 }
 
 // IsolateRuns makes the rows and the steps of each run of a statement the same as on a new connection, provided that
-// the caller also uses ForgetViews. It affects only the newest SQLite.
+// the caller also uses ForgetViews.
 //
 // Virtual tables write buffered rows during internal statements, which have no authorizer and no limit. With
 // strict, these writes ignore foreign keys, so that they run no triggers, and a wrong foreign key to a
 // shadow table is not reported as corruption. Only with strict does a cached statement whose plan depends on its
 // arguments keep its program between runs.
 func (c *Conn) IsolateRuns(strict bool) {
-	if c.db == 0 || !c.lib.isNewest() {
+	if c.db == 0 || c.basic {
 		return
 	}
 	x := &c.isolation
-	x.on, x.strict, x.onRow = true, strict, skipCacheFill
+	x.on, x.strict, x.onRow = true, strict, c.skipCacheFill
 	x.fullText = at[lib.TFts5Global](c.module("fts5").FpAux)
 }
 
 // ForgetViews discards the columns that SQLite has computed for views at their first use. They depend on the tables
-// that existed then, and on whether the use was in a trigger. It affects only the newest SQLite.
+// that existed then, and on whether the use was in a trigger.
 func (c *Conn) ForgetViews() {
-	if c.db == 0 || !c.lib.isNewest() {
+	if c.db == 0 || c.basic {
 		return
 	}
 	for database := range 2 {
@@ -94,11 +94,15 @@ func (s *Stmt) stepIsolated() int32 {
 	c, x := s.c, &s.c.isolation
 	if s.nests {
 		x.nesting = true
-		lib.Xsqlite3_trace_v2(c.tls, c.db, lib.SQLITE_TRACE_ROW, pointer(x.onRow), 0)
+		c.lib.TraceV2(c.tls, c.db, lib.SQLITE_TRACE_ROW, pointer(x.onRow), 0)
 		defer func() {
 			x.nesting = false
-			lib.Xsqlite3_trace_v2(c.tls, c.db, 0, 0, 0)
+			c.lib.TraceV2(c.tls, c.db, 0, 0, 0)
 		}()
+	}
+	if c.watch.rows && s.showsValues {
+		c.showValues(true)
+		defer c.showValues(false)
 	}
 	if s.internal && x.entangled && x.strict && c.WroteVirtual() {
 		defer c.SetForeignKeys(c.ForeignKeys())
@@ -131,11 +135,10 @@ func (c *Conn) renewNested(recompile bool) {
 		}
 	}
 	for handle := range c.allStatements() {
-		v := at[lib.TVdbe](handle)
-		if v.FprepFlags&lib.SQLITE_PREPARE_NO_VTAB == 0 { // only modules use this flag
+		if *c.lib.PrepareFlags.of(handle)&lib.SQLITE_PREPARE_NO_VTAB == 0 { // only modules use this flag
 			continue
 		}
-		v.FaCounter[lib.SQLITE_STMTSTATUS_VM_STEP] = 0
+		*c.lib.Steps.of(handle) = 0
 		if recompile {
 			const expiredAfterRun = 2 // of the bit fields in the byte after eVdbeState
 			*(c.lib.State + 1).of(handle) |= expiredAfterRun
@@ -156,14 +159,14 @@ func (c *Conn) freeIdle(handles ...*uintptr) {
 
 // isExpired reports whether Step would compile an idle statement again, although it would not compile a new one.
 func (s *Stmt) isExpired() bool {
-	return s.c.isolation.on && at[lib.TVdbe](s.handle).Fexpmask == 0 && lib.Xsqlite3_expired(s.c.tls, s.handle) != 0
+	return s.c.isolation.on && *s.c.lib.Marked.of(s.handle) == 0 && s.c.lib.Expired(s.c.tls, s.handle) != 0
 }
 
-// allStatements returns the statements of a connection of the newest SQLite, including those of its modules.
+// allStatements returns the statements of a connection, including those of its modules.
 func (c *Conn) allStatements() iter.Seq[uintptr] {
 	return func(yield func(uintptr) bool) {
-		for p := at[lib.Tsqlite3](c.db).FpVdbe; p != 0 && yield(p); {
-			p = at[lib.TVdbe](p).FpVNext
+		for p := *c.lib.Statements.of(c.db); p != 0 && yield(p); {
+			p = *c.lib.NextStatement.of(p)
 		}
 	}
 }

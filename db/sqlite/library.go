@@ -1,8 +1,8 @@
 package sqlite
 
 import (
+	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -37,6 +37,8 @@ type Library struct {
 	polygons polygons
 	patch    jsonPatch
 	snippet  snippet
+	// inexact returns the definitions of the inexactFunctions.
+	inexact func() ([]lib.TFuncDef, error)
 	// localtimeCalls counts the UTC results of localtime. SelfTest uses it to check that SQLite calls this function and not
 	// the operating system. Comparing results would not be sufficient on a machine whose time zone is UTC.
 	localtimeCalls atomic.Int64
@@ -61,6 +63,7 @@ func newLibrary(t Table, hooks func() (*hook.Hooks, error)) *Library {
 	l.selfTest = sync.OnceValue(l.runSelfTest)
 	l.visible = sync.OnceValues(l.compileVisible)
 	l.pragmaTables = sync.OnceValues(l.findPragmaTables)
+	l.inexact = sync.OnceValues(l.findInexact)
 	l.texts = l.replacements()
 	return l
 }
@@ -68,19 +71,34 @@ func newLibrary(t Table, hooks func() (*hook.Hooks, error)) *Library {
 // NewLibrary returns a library with another build of SQLite than Newest. It returns an error if this package cannot use
 // the build, because a structure or a constant differs.
 func NewLibrary(t Table) (*Library, error) {
-	if !slices.Equal(t.Structures, Newest.Structures) || !slices.Equal(t.Constants, Newest.Constants) {
-		return nil, fmt.Errorf("the internal structures or constants of sqlite %s differ from those of sqlite %s", t.Version, Newest.Version)
+	if err := errors.Join(compare("Structures", t.Structures, newest.Structures, t.isExtended()),
+		compare("Constants", t.Constants, newest.Constants, t.isExtended())); err != nil {
+		return nil, fmt.Errorf("the internal structures or constants of sqlite %s differ from those of sqlite %s: %w",
+			t.Version, newest.Version, err)
 	}
 	return newLibrary(t, func() (*hook.Hooks, error) { return hook.Install(t.Config, t.TestControl) }), nil
 }
 
-// isNewest reports whether all structures of package lib apply to the library, and not only those of its Table.
-func (l *Library) isNewest() bool { return l.Revision == lib.SQLITE_SOURCE_ID }
+// compare returns an error unless a list of a table is the beginning of the wanted one, or with whole all of it.
+func compare[T comparable](name string, list, want []T, whole bool) error {
+	if len(list) == 0 || len(list) > len(want) || whole && len(list) < len(want) {
+		return fmt.Errorf("the table has %d %s instead of %d: generate it again", len(list), name, len(want))
+	}
+	for i := range list {
+		if list[i] != want[i] {
+			return fmt.Errorf("%s[%d] is %v instead of %v", name, i, list[i], want[i])
+		}
+	}
+	return nil
+}
+
+// isExtended reports whether the table has that part.
+func (t *Table) isExtended() bool { return t.Opcodes != Opcodes{} }
 
 func (l *Library) initialize() error {
 	tls := libc.NewTLS()
 	defer tls.Close()
-	l.hooks.Set(hook.Functions{Malloc: mallocBlock, Free: freeBlock, Realloc: reallocBlock, Localtime: l.localtime})
+	l.hooks.Set(hook.Functions{Malloc: mallocBlock, Free: freeBlock, Realloc: reallocBlock, Localtime: localtime})
 	if rc := l.Initialize(tls); rc != lib.SQLITE_OK {
 		return fmt.Errorf("initializing sqlite: result code %d", rc)
 	}
@@ -90,16 +108,17 @@ func (l *Library) initialize() error {
 // localtime replaces localtime_r. For the connections of this package it returns UTC, so that the modifiers 'localtime' and
 // 'utc' do not depend on TZ. It reads a time_t and writes the first nine fields of a struct tm, which have the same order in
 // every C library.
-func (l *Library) localtime(tls *libc.TLS, seconds, tm uintptr) int32 {
+func localtime(tls *libc.TLS, seconds, tm uintptr) int32 {
 	open, ours := openConns.Load(tls)
 	if !ours {
 		return hook.SystemLocaltime(tls, seconds, tm)
 	}
-	if c := open.(*Conn); c.switches&NoLocalTime != 0 && c.running != 0 {
+	c := open.(*Conn)
+	if c.switches&NoLocalTime != 0 && c.running != 0 {
 		c.lacksLocalTime = true
 		return 1
 	}
-	l.localtimeCalls.Add(1)
+	c.lib.localtimeCalls.Add(1)
 	t := time.Unix(*at[int64](seconds), 0).UTC()
 	*at[[9]int32](tm) = [9]int32{
 		int32(t.Second()), int32(t.Minute()), int32(t.Hour()),

@@ -30,20 +30,21 @@ func (l *like) allowRanges(on bool) {
 // ordinary tables. Virtual tables compile statements of their own, and those that use the schema table cannot simply be
 // compiled twice.
 func (s *Stmt) mayUseRanges() (calls bool) {
+	codes := &s.c.lib.Opcodes
 	const schemaRoot = 1
 	for program := range s.programs() {
 		for _, op := range program {
 			switch op.opcode {
-			case lib.OP_VOpen, lib.OP_VUpdate:
+			case codes.VOpen, codes.VUpdate:
 				return false
-			case lib.OP_OpenRead, lib.OP_OpenWrite:
+			case codes.OpenRead, codes.OpenWrite:
 				if op.p2 == schemaRoot {
 					return false
 				}
-			case lib.OP_Function:
+			case codes.Function:
 				called := at[lib.TFuncDef](at[lib.Tsqlite3_context](op.p4).FpFunc)
 				if slices.Contains(s.c.like.definitions, called) {
-					calls = calls || s.c.like.resetsChanges || !beginsWithWildcard(program, op.p2, called)
+					calls = calls || s.c.like.resetsChanges || !codes.beginsWithWildcard(program, op.p2, called)
 				}
 			}
 		}
@@ -53,13 +54,13 @@ func (s *Stmt) mayUseRanges() (calls bool) {
 
 // beginsWithWildcard reports whether a program loads a literal pattern without a prefix into a register, and no other
 // pattern.
-func beginsWithWildcard(program []operation, register int32, function *lib.TFuncDef) (begins bool) {
+func (codes *Opcodes) beginsWithWildcard(program []operation, register int32, function *lib.TFuncDef) (begins bool) {
 	wildcards := view(function.FpUserData, 3) // of compareInfo: for any text, for a character, and for a set
 	for _, op := range program {
-		if op.p2 != register || op.opcode != lib.OP_String8 && op.opcode != lib.OP_Variable {
+		if op.p2 != register || op.opcode != codes.String8 && op.opcode != codes.Variable {
 			continue
 		}
-		begins = op.opcode == lib.OP_String8 && op.p4 != 0 && slices.Contains(wildcards, *at[byte](op.p4))
+		begins = op.opcode == codes.String8 && op.p4 != 0 && slices.Contains(wildcards, *at[byte](op.p4))
 		if !begins {
 			return false
 		}
@@ -107,13 +108,13 @@ func (s *Stmt) hasUsableRanges() (usable bool, err error) {
 	defer plan.finalize()
 	programs := slices.Collect(plan.programs())
 	for _, trigger := range programs[1:] {
-		if len(textRanges(trigger)) > 0 {
+		if len(s.c.lib.Opcodes.textRanges(trigger)) > 0 {
 			return false, nil // the statement could store a blob before its trigger runs
 		}
 	}
-	for _, r := range textRanges(programs[0]) {
+	for _, r := range s.c.lib.Opcodes.textRanges(programs[0]) {
 		// SQLite ends the main search before it changes that index, but a subquery can run afterwards.
-		if insertsInto(programs, r.root) && mayHaveSubquery(s.SQL()) {
+		if s.c.lib.Opcodes.insertsInto(programs, r.root) && mayHaveSubquery(s.SQL()) {
 			return false, nil
 		}
 		usable, err = s.c.lacksBlobs(r)
@@ -125,14 +126,14 @@ func (s *Stmt) hasUsableRanges() (usable bool, err error) {
 }
 
 // insertsInto reports whether one of the programs adds entries to an index of the main database.
-func insertsInto(programs [][]operation, root int32) bool {
+func (codes *Opcodes) insertsInto(programs [][]operation, root int32) bool {
 	for _, program := range programs {
 		var cursors []int32
 		for _, op := range program {
 			switch {
-			case op.opcode == lib.OP_OpenWrite && op.p2 == root && op.p3 == 0:
+			case op.opcode == codes.OpenWrite && op.p2 == root && op.p3 == 0:
 				cursors = append(cursors, op.p1)
-			case op.opcode == lib.OP_IdxInsert && slices.Contains(cursors, op.p1):
+			case op.opcode == codes.IdxInsert && slices.Contains(cursors, op.p1):
 				return true
 			}
 		}
@@ -154,16 +155,16 @@ func mayHaveSubquery(sql string) bool {
 
 // explained returns a copy of the statement that has the program for its arguments, and does not execute it.
 func (s *Stmt) explained() (*Stmt, error) {
-	c, v := s.c, at[lib.TVdbe](s.handle)
+	c, arguments := s.c, *s.c.lib.Arguments.of(s.handle)
 	plan, err := c.bound(s.SQL())
 	if err != nil {
 		return nil, err
 	}
 	outer := c.authorizer.enter(true)
-	rc := lib.Xsqlite3_stmt_explain(c.tls, plan.handle, 1)
+	rc := c.lib.StmtExplain(c.tls, plan.handle, 1)
 	c.authorizer.leave(outer)
-	for i := int32(0); i < int32(v.FnVar) && rc == lib.SQLITE_OK; i++ {
-		rc = lib.Xsqlite3_bind_value(c.tls, plan.handle, i+1, v.FaVar+uintptr(i)*unsafe.Sizeof(lib.TMem{}))
+	for i := int32(0); i < int32(s.ParamCount()) && rc == lib.SQLITE_OK; i++ {
+		rc = c.lib.BindValue(c.tls, plan.handle, i+1, arguments+uintptr(i)*unsafe.Sizeof(lib.TMem{}))
 	}
 	if rc != lib.SQLITE_OK {
 		return nil, errors.Join(c.failure(rc), plan.Finalize())
@@ -179,22 +180,22 @@ type textRange struct{ root, column int32 }
 
 // textRanges returns the searches that end at a constant text, as those for a prefix do: after the seek, that text
 // replaces the last part of the key.
-func textRanges(program []operation) (ranges []textRange) {
+func (codes *Opcodes) textRanges(program []operation) (ranges []textRange) {
 	roots := make(map[int32]int32)     // by cursor
 	seeks := make(map[int32]textRange) // by the register with the last part of the key
 	for i := range program {
 		switch op := &program[i]; op.opcode {
-		case lib.OP_OpenRead, lib.OP_OpenWrite, lib.OP_ReopenIdx:
+		case codes.OpenRead, codes.OpenWrite, codes.ReopenIdx:
 			delete(roots, op.p1)
 			if op.p3 == 0 {
 				roots[op.p1] = op.p2
 			}
-		case lib.OP_SeekGE, lib.OP_SeekGT, lib.OP_SeekLE, lib.OP_SeekLT:
+		case codes.SeekGE, codes.SeekGT, codes.SeekLE, codes.SeekLT:
 			if op.p4type == lib.P4_INT32 {
 				last := *(*int32)(unsafe.Pointer(&op.p4)) - 1
 				seeks[op.p3+last] = textRange{roots[op.p1], last}
 			}
-		case lib.OP_String8:
+		case codes.String8:
 			if r, ends := seeks[op.p2]; ends {
 				ranges = append(ranges, r)
 			}

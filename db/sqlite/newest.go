@@ -12,6 +12,7 @@ var (
 	statement lib.TVdbe
 	parse     lib.TParse
 	preUpdate lib.TPreUpdate
+	walState  lib.TWal
 )
 
 // newest is the table of the newest SQLite in the program.
@@ -27,11 +28,25 @@ var newest = Table{
 		reflect.TypeFor[lib.TRtree](), reflect.TypeFor[lib.TSchema](), reflect.TypeFor[lib.TSubProgram](), reflect.TypeFor[lib.TTable](),
 		reflect.TypeFor[lib.TcompareInfo](), reflect.TypeFor[lib.Tsqlite3_file](), reflect.TypeFor[lib.Tsqlite3_io_methods](),
 		reflect.TypeFor[lib.Tsqlite3_mem_methods](), reflect.TypeFor[lib.Tsqlite3_module](), reflect.TypeFor[lib.Tsqlite3_vfs](),
+		reflect.TypeFor[lib.TBtShared](), reflect.TypeFor[lib.TBtree](), reflect.TypeFor[lib.TFts5Cursor](),
+		reflect.TypeFor[lib.TIndex](), reflect.TypeFor[lib.TPCache](), reflect.TypeFor[lib.TPager](),
+		reflect.TypeFor[lib.TPgHdr](), reflect.TypeFor[lib.TPragmaName](), reflect.TypeFor[lib.TPragmaVtab](),
+		reflect.TypeFor[lib.TPreUpdate](), reflect.TypeFor[lib.TVTable](), reflect.TypeFor[lib.TWalIndexHdr](),
+		reflect.TypeFor[lib.Tsqlite3_index_constraint](), reflect.TypeFor[lib.Tsqlite3_index_constraint_usage](),
+		reflect.TypeFor[lib.Tsqlite3_index_info](), reflect.TypeFor[lib.Tsqlite3_value](),
+		reflect.TypeFor[lib.Tsqlite3_vtab](), reflect.TypeFor[lib.Tsqlite3_vtab_cursor](),
+		reflect.TypeFor[systemFile](),
 	},
 	Constants: []int{
 		lib.SQLITE_SUBTYPE, lib.SQLITE_RESULT_SUBTYPE,
 		lib.COLFLAG_GENERATED, lib.COLFLAG_HIDDEN, lib.COLFLAG_PRIMKEY, lib.MEM_Blob, lib.MEM_Dyn, lib.MEM_Int, lib.MEM_IntReal, lib.MEM_Null, lib.MEM_Real, lib.MEM_Str,
 		lib.MEM_Zero, lib.OE_Fail, lib.SQLITE_FUNC_CASE, lib.SQLITE_FUNC_LIKE, lib.SQLITE_ForeignKeys, lib.SQLITE_TESTCTRL_LOCALTIME_FAULT, lib.VDBE_HALT_STATE,
+		lib.DB_SchemaLoaded, lib.DB_UnresetViews, lib.FTS5_CONTENT_EXTERNAL, lib.FTS5_STMT_LOOKUP,
+		lib.FTS5_STMT_LOOKUP2, lib.FTS5_STMT_SCAN, lib.FTS5_STMT_SCAN_ASC, lib.FTS5_STMT_SCAN_DESC, lib.P4_DYNAMIC,
+		lib.P4_INT32, lib.PAGER_WRITER_LOCKED, lib.SQLITE_AFF_REAL, lib.SQLITE_DeferFKs, lib.SQLITE_DqsDML,
+		lib.SQLITE_EnableQPSG, lib.SQLITE_FUNC_UNSAFE, lib.SQLITE_LegacyAlter, lib.SQLITE_RecTriggers, lib.TABTYP_NORM,
+		lib.TABTYP_VIEW, lib.TABTYP_VTAB, lib.TF_HasVirtual, lib.TF_Shadow, lib.TF_WithoutRowid, lib.VDBE_READY_STATE,
+		lib.VDBE_RUN_STATE,
 	},
 	ValueOpcodes: []byte{
 		lib.OP_Function, lib.OP_PureFunc, lib.OP_Concat, lib.OP_Cast, lib.OP_Eq, lib.OP_Ne, lib.OP_Lt, lib.OP_Le, lib.OP_Gt, lib.OP_Ge,
@@ -51,6 +66,40 @@ var newest = Table{
 		State:     FieldOf(&statement, &statement.FeVdbeState),
 		ResultRow: FieldOf(&statement, &statement.FpResultRow), NResultColumns: FieldOf(&statement, &statement.FnResColumn),
 		Operations: FieldOf(&statement, &statement.FaOp), NOperations: FieldOf(&statement, &statement.FnOp), Programs: FieldOf(&statement, &statement.FpProgram),
+	},
+	Extended: Extended{
+		Opcodes: Opcodes{
+			Clear: lib.OP_Clear, Function: lib.OP_Function, IdxInsert: lib.OP_IdxInsert, Integer: lib.OP_Integer,
+			OpenRead: lib.OP_OpenRead, OpenWrite: lib.OP_OpenWrite, PureFunc: lib.OP_PureFunc,
+			ReadCookie: lib.OP_ReadCookie, ReopenIdx: lib.OP_ReopenIdx, RowData: lib.OP_RowData, SeekGE: lib.OP_SeekGE,
+			SeekGT: lib.OP_SeekGT, SeekLE: lib.OP_SeekLE, SeekLT: lib.OP_SeekLT, SetCookie: lib.OP_SetCookie,
+			String: lib.OP_String, String8: lib.OP_String8, VOpen: lib.OP_VOpen, VUpdate: lib.OP_VUpdate,
+			Variable: lib.OP_Variable,
+		},
+		Statements:    FieldOf(&handle, &handle.FpVdbe),
+		NSavepoint:    FieldOf(&handle, &handle.FnSavepoint),
+		NStatement:    FieldOf(&handle, &handle.FnStatement),
+		LoadsSchema:   FieldOf(&handle, &handle.Finit1.Fbusy),
+		NextStatement: FieldOf(&statement, &statement.FpVNext),
+		Text:          FieldOf(&statement, &statement.FzSql),
+		Names:         FieldOf(&statement, &statement.FpVList),
+		Arguments:     FieldOf(&statement, &statement.FaVar),
+		PrepareFlags:  FieldOf(&statement, &statement.FprepFlags),
+		Steps:         FieldOf(&statement, &statement.FaCounter[lib.SQLITE_STMTSTATUS_VM_STEP]),
+		Compilations:  FieldOf(&statement, &statement.FaCounter[lib.SQLITE_STMTSTATUS_REPREPARE]),
+		Marked:        FieldOf(&statement, &statement.Fexpmask),
+		SmallMarked:   FieldOf(&statement, &statement.Fsmimask),
+		ParseFlags:    FieldOf(&parse, &parse.FprepFlags),
+		MultiWrite:    FieldOf(&parse, &parse.FisMultiWrite),
+		OnConflict:    FieldOf(&parse, &parse.FeOrconf),
+		Frames:        FieldOf(&walState, &walState.Fhdr.FmxFrame),
+		WALIndex:      FieldOf(&walState, &walState.FapWiData),
+
+		BindValue:   lib.Xsqlite3_bind_value,
+		Expired:     lib.Xsqlite3_expired,
+		StmtExplain: lib.Xsqlite3_stmt_explain,
+		StrICmp:     lib.Xsqlite3_stricmp,
+		TraceV2:     lib.Xsqlite3_trace_v2,
 	},
 	OuterParse:   FieldOf(&parse, &parse.FpOuterParse),
 	ChangedTable: FieldOf(&preUpdate, &preUpdate.FpTab),

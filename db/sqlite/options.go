@@ -16,6 +16,10 @@ const DefaultCachedStatements = 256
 type Options struct {
 	// Library is the SQLite that executes the statements. nil means Newest.
 	Library *Library
+	// Basic turns off all that needs Table.Extended, as the logs of execution version 1 expect: IsolateRuns,
+	// ForgetViews, LimitFactoring, ShortenTexts, LikeBlobs, two corrections of FTS5 and the reuse of plans. Footprint,
+	// Savepoints and Trees know nothing then. A library without that part has only such connections.
+	Basic bool
 
 	ReadOnly bool // SQLITE_OPEN_READONLY; the file must exist
 	Create   bool // create the file if it does not exist
@@ -53,6 +57,10 @@ type Options struct {
 	// RangesResetChanges reproduces a fault of LikeRanges on which logs depend: a write that contains LIKE or GLOB sees
 	// changes() = 0.
 	RangesResetChanges bool
+	// WatchInexact adds the functions whose results depend on the platform to the Effects of statements.
+	WatchInexact bool
+	// Mathematics, unless it is nil, replaces the results of the mathematical ones among them.
+	Mathematics Mathematics
 
 	// View makes the connection use a private view instead of the file at the path; nil uses the file.
 	View *View

@@ -40,7 +40,7 @@ type plan struct {
 
 // reusesPlans reports whether a run may use the program of an earlier one. Without the strict rules of IsolateRuns, a
 // compilation can depend on earlier statements, and the replay of a log depends on when it takes place.
-func (c *Conn) reusesPlans() bool { return c.lib.isNewest() && (!c.isolation.on || c.isolation.strict) }
+func (c *Conn) reusesPlans() bool { return !c.basic && (!c.isolation.on || c.isolation.strict) }
 
 // managePlan takes the marks from a new statement.
 func (s *Stmt) managePlan() {
@@ -61,7 +61,7 @@ func (s *Stmt) stepPlanned() int32 {
 		s.expire()
 	}
 	rc := c.lib.Step(c.tls, s.handle)
-	if at[lib.TVdbe](s.handle).FaCounter[lib.SQLITE_STMTSTATUS_REPREPARE] != p.compilations {
+	if *c.lib.Compilations.of(s.handle) != p.compilations {
 		s.takeMarks()
 	}
 	return rc
@@ -89,9 +89,10 @@ func (s *Stmt) planFits() bool {
 
 // takeMarks describes the program that has just been compiled for the present arguments.
 func (s *Stmt) takeMarks() {
-	c, p, v := s.c, &s.plan, at[lib.TVdbe](s.handle)
-	p.compilations, p.marked, p.small = v.FaCounter[lib.SQLITE_STMTSTATUS_REPREPARE], v.Fexpmask, v.Fsmimask
-	v.Fexpmask, v.Fsmimask = 0, 0
+	c, p := s.c, &s.plan
+	marked, small := c.lib.Marked.of(s.handle), c.lib.SmallMarked.of(s.handle)
+	p.compilations, p.marked, p.small = *c.lib.Compilations.of(s.handle), *marked, *small
+	*marked, *small = 0, 0
 	p.flags, p.length = c.compiledFlags(), c.Limit(LimitLength, -1)
 	var buffer [64]byte
 	seen, complete := s.appendSeen(buffer[:0])
@@ -106,12 +107,12 @@ func (s *Stmt) takeMarks() {
 
 // appendSeen appends what the planner sees of the present arguments. It is incomplete if it would exceed maxSeen.
 func (s *Stmt) appendSeen(seen []byte) (_ []byte, complete bool) {
-	p, v := &s.plan, at[lib.TVdbe](s.handle)
+	p := &s.plan
 	if p.marked == 0 {
 		return seen, true
 	}
 	const types = lib.MEM_Null | lib.MEM_Int | lib.MEM_Real | lib.MEM_Str | lib.MEM_Blob
-	arguments := unsafe.Slice(at[lib.TMem](v.FaVar), v.FnVar)
+	arguments := unsafe.Slice(at[lib.TMem](*s.c.lib.Arguments.of(s.handle)), s.ParamCount())
 	for i := range arguments {
 		bit, m := uint32(1)<<min(i, 31), &arguments[i]
 		kind, number := m.Fflags&types, (*[8]byte)(unsafe.Pointer(&m.Fu))
@@ -142,9 +143,10 @@ func (s *Stmt) appendSeen(seen []byte) (_ []byte, complete bool) {
 // hasText reports whether the programs contain a text of more than a length. SQLite compares such a text with
 // LimitLength only until a run has accepted it.
 func (s *Stmt) hasText(length int) bool {
+	codes := &s.c.lib.Opcodes
 	for program := range s.programs() {
 		for _, op := range program {
-			isText := op.opcode == lib.OP_String8 || op.opcode == lib.OP_String
+			isText := op.opcode == codes.String8 || op.opcode == codes.String
 			if isText && op.p4 != 0 && len(terminated(op.p4)) > length {
 				return true
 			}
@@ -156,9 +158,10 @@ func (s *Stmt) hasText(length int) bool {
 // mayHaveCalled reports whether the planner may have called a function, to compare its result with the samples of an
 // index. That result can depend on the clock.
 func (s *Stmt) mayHaveCalled() bool {
+	codes := &s.c.lib.Opcodes
 	for program := range s.programs() {
 		for _, op := range program {
-			if op.opcode == lib.OP_Function || op.opcode == lib.OP_PureFunc {
+			if op.opcode == codes.Function || op.opcode == codes.PureFunc {
 				return s.c.hasSamples()
 			}
 		}

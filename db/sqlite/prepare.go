@@ -153,6 +153,7 @@ func (c *Conn) prepare(sql string, internal bool, flags uint32) (_ *Stmt, _ stri
 	if c.isolation.on && !internal {
 		c.followSchema()
 		s.nests = s.findNesting()
+		s.showsValues = !s.nests && !s.mayTruncate()
 	}
 	return s, tail, nil
 }

@@ -32,7 +32,7 @@ func (c *Conn) eachMeasured(visit func(handle uintptr)) {
 		return
 	}
 	for handle := range c.allStatements() {
-		if v := at[lib.TVdbe](handle); handle != c.running && v.FeVdbeState == lib.VDBE_RUN_STATE && !fillsCache(v) {
+		if handle != c.running && *c.lib.State.of(handle) == lib.VDBE_RUN_STATE && !c.lib.fillsCache(handle) {
 			visit(handle)
 		}
 	}
@@ -86,15 +86,15 @@ func (s *Stmt) RecountOperations() {
 }
 
 // ShortenTexts lets edit replace the constant texts in the program of a statement that has not run, such as the rows of
-// PRAGMA table_info. No text may become longer. It affects only the newest SQLite.
+// PRAGMA table_info. No text may become longer.
 func (s *Stmt) ShortenTexts(edit func(texts []string) error) error {
-	if s.handle == 0 || !s.c.lib.isNewest() {
+	if s.handle == 0 || s.c.basic {
 		return nil
 	}
 	var addresses []uintptr
 	var texts []string
 	for _, op := range s.c.lib.program(s.handle) {
-		if op.opcode == lib.OP_String8 && op.p4type == lib.P4_DYNAMIC {
+		if op.opcode == s.c.lib.Opcodes.String8 && op.p4type == lib.P4_DYNAMIC {
 			addresses, texts = append(addresses, op.p4), append(texts, goString(op.p4))
 		}
 	}

@@ -113,12 +113,12 @@ func (c *Conn) ForeignKeys() bool { return c.flag(lib.SQLITE_ForeignKeys) }
 // affect statements in use.
 func (c *Conn) SetForeignKeys(on bool) { c.setFlag(lib.SQLITE_ForeignKeys, on) }
 
-// Savepoints returns the number of open savepoints within a transaction. It is 0 except with the newest SQLite.
+// Savepoints returns the number of open savepoints within a transaction.
 func (c *Conn) Savepoints() int {
-	if c.db == 0 || !c.lib.isNewest() {
+	if c.db == 0 || c.basic {
 		return 0
 	}
-	return int(at[lib.Tsqlite3](c.db).FnSavepoint)
+	return int(*c.lib.NSavepoint.of(c.db))
 }
 
 // DeferForeignKeys returns the value of PRAGMA defer_foreign_keys.

@@ -13,7 +13,7 @@ const (
 	RecursionOn Switches = 1 << iota
 	RecursionOff
 	// LikeBlobs makes LIKE and GLOB read blobs as text, as SQLite does without SQLITE_LIKE_DOESNT_MATCH_BLOBS. It needs
-	// the newest SQLite and Options.BoundedText.
+	// Options.BoundedText.
 	LikeBlobs
 	// NoLocalTime makes the modifiers 'localtime' and 'utc' fail. Otherwise local time is UTC.
 	NoLocalTime
@@ -61,7 +61,7 @@ func (c *Conn) SetDefaults(d Defaults) {
 // chooseLike decides whether LIKE and GLOB match blobs.
 func (c *Conn) chooseLike() {
 	wanted := c.switches&LikeBlobs != 0 || c.defaults.LikeBlobs && c.switches&NoLikeBlobs == 0
-	if on := wanted && c.lib.isNewest(); on != c.like.blobs && c.db != 0 {
+	if on := wanted && !c.basic; on != c.like.blobs && c.db != 0 {
 		c.like.allowRanges(!on)
 		c.like.blobs = on
 	}
@@ -88,10 +88,10 @@ func (c *Conn) matchBlobs(tls *libc.TLS, ctx uintptr, argc int32, argv uintptr) 
 	// All sessions share the results of the expressions of a table, for which SQLite has an opcode of its own. An index
 	// would be corrupt if they disagreed.
 	call := at[lib.Tsqlite3_context](ctx)
-	if call.FisError != 0 || c.lib.program(call.FpVdbe)[call.FiOp].opcode != lib.OP_PureFunc {
+	if call.FisError != 0 || c.lib.program(call.FpVdbe)[call.FiOp].opcode != c.lib.Opcodes.PureFunc {
 		return
 	}
-	if at[lib.TMem](call.FpOut).Fflags&lib.MEM_Null != 0 || lib.Xsqlite3_value_int(tls, call.FpOut) != 0 {
+	if at[lib.TMem](call.FpOut).Fflags&lib.MEM_Null != 0 || c.lib.ValueInt64(tls, call.FpOut) != 0 {
 		c.lib.fail(tls, ctx, blobInSchema)
 	}
 }
@@ -102,7 +102,7 @@ func (c *Conn) demandJournal(op Op) {
 	if op != OpInsert && op != OpUpdate && op != OpDelete || c.authorizer.internal {
 		return
 	}
-	if p := at[lib.TParse](*c.lib.Parse.of(c.db)); p.FprepFlags&lib.SQLITE_PREPARE_NO_VTAB == 0 { // not of a module
-		p.FisMultiWrite = 1
+	if p := *c.lib.Parse.of(c.db); *c.lib.ParseFlags.of(p)&lib.SQLITE_PREPARE_NO_VTAB == 0 { // not of a module
+		*c.lib.MultiWrite.of(p) = 1
 	}
 }

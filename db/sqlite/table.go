@@ -8,12 +8,13 @@ import (
 )
 
 // A Table contains what this package uses of one build of SQLite: its functions, without the prefix sqlite3_, and the
-// fields of structures that differ between the builds. A program can contain several builds, see [Library].
+// opcodes and fields of structures that differ between the builds. A program can contain several builds, see [Library].
+// TestTableIsComplete checks that the package uses nothing else.
 type Table struct {
 	Version  string // SQLITE_VERSION
 	Revision string // SQLITE_SOURCE_ID
-	// Structures are the other structures that this package uses on all systems. They and Constants must be the same in all
-	// builds.
+	// Structures are the other structures that this package uses. They and the private Constants must be the same in all
+	// builds. Both lists grow only at their ends, because programs have copies of the tables of earlier releases.
 	Structures []reflect.Type
 	Constants  []int
 	// ValueOpcodes are the opcodes that read or write whole texts and blobs in one step.
@@ -23,6 +24,7 @@ type Table struct {
 
 	Handle
 	Statement
+	Extended
 	// OuterParse is Parse.pOuterParse.
 	OuterParse Field[uintptr]
 	// ChangedTable is PreUpdate.pTab.
@@ -148,6 +150,42 @@ type Statement struct {
 	Operations     Field[uintptr] // aOp
 	NOperations    Field[int32]   // nOp
 	Programs       Field[uintptr] // pProgram: those of triggers
+}
+
+// Extended contains what only connections without Options.Basic use. The tables of releases up to 0.5.0 lack it.
+type Extended struct {
+	Opcodes Opcodes
+
+	// Fields of sqlite3.
+	Statements             Field[uintptr] // pVdbe
+	NSavepoint, NStatement Field[int32]
+	LoadsSchema            Field[uint8] // init.busy
+
+	// Fields of Vdbe.
+	NextStatement, Text, Names Field[uintptr] // pVNext, zSql, pVList
+	Arguments                  Field[uintptr] // aVar
+	PrepareFlags               Field[uint8]
+	Steps, Compilations        Field[uint32] // in aCounter
+	Marked, SmallMarked        Field[uint32] // expmask, smimask
+
+	// Fields of Parse. Its bit fields follow OnConflict.
+	ParseFlags, MultiWrite, OnConflict Field[uint8] // prepFlags, isMultiWrite, eOrconf
+
+	// Fields of Wal.
+	Frames   Field[uint32]  // hdr.mxFrame
+	WALIndex Field[uintptr] // apWiData
+
+	BindValue   func(tls *libc.TLS, stmt uintptr, i int32, value uintptr) int32
+	Expired     func(tls *libc.TLS, stmt uintptr) int32
+	StmtExplain func(tls *libc.TLS, stmt uintptr, mode int32) int32
+	StrICmp     func(tls *libc.TLS, a, b uintptr) int32
+	TraceV2     func(tls *libc.TLS, db uintptr, events uint32, callback, arg uintptr) int32
+}
+
+// Opcodes contains operations of SQLite's virtual machine, without the prefix OP_. Most releases number them anew.
+type Opcodes struct {
+	Clear, Function, IdxInsert, Integer, OpenRead, OpenWrite, PureFunc, ReadCookie, ReopenIdx     byte
+	RowData, SeekGE, SeekGT, SeekLE, SeekLT, SetCookie, String, String8, VOpen, VUpdate, Variable byte
 }
 
 // Field is the offset of a field with type T in a C structure.

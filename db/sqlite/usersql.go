@@ -21,23 +21,23 @@ func (s *Stmt) NestsUserSQL() bool { return s.nests }
 // hook or a progress callback may call it.
 func (c *Conn) InNestedUserSQL() bool {
 	return c.isolation.nesting && c.running != 0 && *c.lib.NVdbeExec.of(c.db) > 1 && *c.lib.Parse.of(c.db) == 0 &&
-		at[lib.Tsqlite3](c.db).Finit1.Fbusy == 0
+		*c.lib.LoadsSchema.of(c.db) == 0
 }
 
 // findNesting computes NestsUserSQL from the program.
 func (s *Stmt) findNesting() bool {
-	c := s.c
+	c, codes := s.c, &s.c.lib.Opcodes
 	if c.isolation.entangled { // any statement can make a virtual table write its buffered rows
 		return true
 	}
 	for program := range s.programs() {
 		for i := range program {
 			switch op := &program[i]; op.opcode {
-			case lib.OP_VOpen, lib.OP_VUpdate:
+			case codes.VOpen, codes.VUpdate:
 				if c.readsUserSQL(op.p4) {
 					return true
 				}
-			case lib.OP_Function:
+			case codes.Function:
 				// It reads tables by their names, which can be those of views.
 				if hasPrefix(at[lib.TFuncDef](at[lib.Tsqlite3_context](op.p4).FpFunc).FzName, "rtreecheck") {
 					return true
@@ -65,7 +65,7 @@ func (c *Conn) readsUserSQL(vtable uintptr) bool {
 	name, done := c.lend(strings.ReplaceAll(strings.TrimSuffix(quoted, "'"), "''", "'"))
 	defer done()
 	for t := range tablesOf(c.schema(0)) {
-		if lib.Xsqlite3_stricmp(c.tls, t.FzName, name) == 0 {
+		if c.lib.StrICmp(c.tls, t.FzName, name) == 0 {
 			return t.FeTabType != lib.TABTYP_NORM || t.FtabFlags&lib.TF_HasVirtual != 0
 		}
 	}
@@ -89,7 +89,7 @@ func (c *Conn) isEntangled() bool {
 			}
 		}
 		for p := schema.FfkeyHash.Ffirst; p != 0; p = at[lib.THashElem](p).Fnext {
-			if lib.Xsqlite3_stricmp(c.tls, at[lib.THashElem](p).FpKey, t.FzName) == 0 {
+			if c.lib.StrICmp(c.tls, at[lib.THashElem](p).FpKey, t.FzName) == 0 {
 				return true
 			}
 		}
@@ -160,18 +160,17 @@ func (c *Conn) hasWrongKey(fullText string) bool {
 
 // fillsCache reports whether a module runs a statement only if it lacks the result in memory: that of a blob, or the
 // one for the version or the options of a full-text table.
-func fillsCache(v *lib.TVdbe) bool {
-	return v.FzSql == 0 || hasPrefix(v.FzSql, "PRAGMA 'main'.data_version") ||
-		hasPrefix(v.FzSql, "SELECT k, v FROM 'main'.")
+func (l *Library) fillsCache(stmt uintptr) bool {
+	sql := *l.Text.of(stmt)
+	return sql == 0 || hasPrefix(sql, "PRAGMA 'main'.data_version") || hasPrefix(sql, "SELECT k, v FROM 'main'.")
 }
 
 // skipCacheFill is called for each row of each statement. Those that fill a cache take a few steps for a row, so with
 // a reset counter they never call the progress callback, which does not tell its statement.
-func skipCacheFill(tls *libc.TLS, _ uint32, _, stmt, _ uintptr) int32 {
-	v := at[lib.TVdbe](stmt)
+func (c *Conn) skipCacheFill(_ *libc.TLS, _ uint32, _, stmt, _ uintptr) int32 {
 	// The statement of the user can have any text.
-	if fillsCache(v) && (v.FzSql == 0 || at[lib.Tsqlite3](v.Fdb).FnVdbeExec > 1) {
-		lib.Xsqlite3_stmt_status(tls, stmt, lib.SQLITE_STMTSTATUS_VM_STEP, 1)
+	if l := c.lib; l.fillsCache(stmt) && (*l.Text.of(stmt) == 0 || *l.NVdbeExec.of(c.db) > 1) {
+		*l.Steps.of(stmt) = 0
 	}
 	return 0
 }

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 
-	lib "modernc.org/sqlite/lib"
-
 	"github.com/rsqld/rsqld/db/internal/vector"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
@@ -17,17 +15,18 @@ import (
 type indexCopy struct{ from, to operation }
 
 // indexCopies returns the copies in the statement and its triggers. Their code opens both indexes, rewinds the source, and
-// reads its entries with RowData. Only the newest SQLite has the functions for vectors, so its opcodes apply.
+// reads its entries with RowData.
 func (s *Stmt) indexCopies() (copies []indexCopy) {
+	codes := &s.c.lib.Opcodes
 	for program := range s.programs() {
 		var c indexCopy
 		for _, op := range program {
 			switch {
-			case op.opcode == lib.OP_OpenRead:
+			case op.opcode == codes.OpenRead:
 				c.from = op
-			case op.opcode == lib.OP_OpenWrite:
+			case op.opcode == codes.OpenWrite:
 				c.to = op
-			case op.opcode == lib.OP_RowData && op.p1 == c.from.p1 && op.p3 == 1:
+			case op.opcode == codes.RowData && op.p1 == c.from.p1 && op.p3 == 1:
 				copies = append(copies, c)
 			}
 		}

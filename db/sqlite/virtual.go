@@ -74,9 +74,7 @@ func (l *Library) replaceFullText(tls *libc.TLS, base *lib.Tsqlite3_module) {
 	rollbackTo, integrity := l.unlessWriting(l.fullTextRollbackTo), integrityMethod(l.fullTextIntegrity)
 	m.FxUpdate, m.FxRollback, m.FxRollbackTo, m.FxIntegrity = pointer(update), pointer(rollback), pointer(rollbackTo), pointer(integrity)
 	filter := filterMethod(l.fullTextFilter)
-	if l.isNewest() {
-		m.FxFilter = pointer(filter)
-	}
+	m.FxFilter = pointer(filter)
 	savepoint := l.unlessWriting(l.fullTextSavepoint)
 	release := l.unlessWriting(function[rollbackToMethod](base.FxRelease))
 	m.FxSavepoint, m.FxRelease = pointer(savepoint), pointer(release)
@@ -138,9 +136,13 @@ func (l *Library) fullTextUpdate(tls *libc.TLS, table uintptr, argc int32, argv,
 // fullTextFilter is xFilter. It answers the query '*reads' with 0 instead of the number of pages that the connection
 // has read.
 func (l *Library) fullTextFilter(tls *libc.TLS, cursor uintptr, plan int32, name uintptr, n int32, argv uintptr) int32 {
+	filter := function[filterMethod](l.fullText.base.FxFilter)
+	if connOf(tls).basic {
+		return filter(tls, cursor, plan, name, n, argv)
+	}
 	c := at[lib.TFts5Cursor](cursor)
 	at[lib.TFts5Index](at[lib.TFts5Table](c.Fbase.FpVtab).FpIndex).FnRead = math.MinInt32
-	rc := function[filterMethod](l.fullText.base.FxFilter)(tls, cursor, plan, name, n, argv)
+	rc := filter(tls, cursor, plan, name, n, argv)
 	c.FiSpecial = max(c.FiSpecial, 0)
 	return rc
 }
@@ -149,11 +151,10 @@ func (l *Library) fullTextFilter(tls *libc.TLS, cursor uintptr, plan int32, name
 // has counted and not opened yet. A write with a journal of its own would open both, and a failure of the statement
 // would undo it.
 func (l *Library) fullTextSavepoint(tls *libc.TLS, table uintptr, savepoint int32) int32 {
-	if l.isNewest() {
-		db := at[lib.Tsqlite3](at[lib.TFts5Config](at[lib.TFts5Table](table).FpConfig).Fdb)
-		if db.FnStatement > 0 && db.FnSavepoint+db.FnStatement > savepoint {
-			db.FnStatement--
-			defer func() { db.FnStatement++ }()
+	if c := connOf(tls); !c.basic {
+		if journals := l.NStatement.of(c.db); *journals > 0 && *l.NSavepoint.of(c.db)+*journals > savepoint {
+			*journals--
+			defer func() { *journals++ }()
 		}
 	}
 	return function[rollbackToMethod](l.fullText.base.FxSavepoint)(tls, table, savepoint)

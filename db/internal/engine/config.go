@@ -67,6 +67,9 @@ type Config struct {
 	MaxChangesBytes int64
 	// Versions are the execution versions of the program, in increasing order. The function Versions completes them.
 	Versions []model.Version
+	// AnyPlatform also executes the entries of a cluster with another fingerprint, for a restore from its archive. The
+	// caller must check the results that name an inexact function in their Effects.
+	AnyPlatform bool
 	// variants contains those of all Versions.
 	variants map[model.Execution]model.Version
 	// Files writes the files of uploads, and makes the position of a Set durable. The default is the operating system.

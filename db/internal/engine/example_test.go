@@ -86,8 +86,8 @@ func Example() {
 	// entry 4: detach is not supported: no other database can be attached
 	// 2023-11-14 22:13:20 506
 	// 2023-11-14 22:13:20 390
-	// 4 8b55
+	// 4 4d8c
 	// 2023-11-14 22:13:20 506
 	// 2023-11-14 22:13:20 390
-	// 4 8b55
+	// 4 4d8c
 }

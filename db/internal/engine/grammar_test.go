@@ -134,7 +134,7 @@ func (g *grammar) expression() string {
 		return fmt.Sprint(g.expression(), g.pick(" + ", " || ", " = ", " < ", " is not ", " or ", " like "), g.expression())
 	case 3:
 		return fmt.Sprintf(g.pick("lower(%s)", "typeof(%s)", "(%s is null)", "cast(%s as real)", "(%s collate nocase)",
-			"(json_quote(%s) || '')", "case when %s then 1 end", "(%s in (1, 'a'))", "quote(%s)"), g.expression())
+			"(json_quote(%s) || '')", "case when %s then 1 end", "(%s in (1, 'a'))", "quote(%s)", "ln(%s)"), g.expression())
 	}
 	return g.column()
 }
@@ -260,6 +260,21 @@ func (g *grammar) change() string {
 		return "insert into " + g.table() + "(" + g.name() + ") values (" + g.pick("'rebuild'", "'optimize'") + ")"
 	}
 	return "insert" + or + " into " + g.table() + "(" + g.pick("a", g.column()) + ") values (" + g.value() + ")" + returning
+}
+
+// createJobs returns a script for an analyzed queue, whose jobs become due soon after a time.
+func (g *grammar) createJobs(now int64) string {
+	return fmt.Sprintf(`create table job(id integer primary key, runs, due int)%s; create index by_due on job(due);
+		insert into job select value, 0, %d - value %% 4 from generate_series(1, 150); analyze job`,
+		g.maybe(3, " without rowid"), now+8+g.Int64N(12))
+}
+
+// jobChange returns a write whose effect depends on the order in which it finds the jobs.
+func (g *grammar) jobChange() string {
+	now := g.pick("unixepoch()", "strftime('%s', 'now')", "unixepoch('now', '-1 second')")
+	return fmt.Sprintf(g.pick("update job set runs = runs + 1 where id = %s", "delete from job where id = %s",
+		"update job set runs = %s + changes() where id = 9"),
+		"(select id from job where runs < 999 and due <= "+now+" limit 1)")
 }
 
 func (g *grammar) pragma() string {

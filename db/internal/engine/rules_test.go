@@ -233,8 +233,13 @@ func TestVersions(t *testing.T) {
 		{Number: 5, Library: sqlite.Newest}, {Number: 6, Library: sqlite.Newest}, model.Newest(),
 	}
 	released := append([]model.Version{{Number: 1, Library: earlier}}, builtin...)
+	previous, updated := &sqlite.Library{Table: sqlite.Newest.Table}, slices.Clone(released)
+	for i := 1; i < 6; i++ {
+		updated[i].Library = previous
+	}
 	for _, test := range []struct{ named, want []model.Version }{
 		{nil, builtin},
+		{[]model.Version{released[0], {Number: 6, Library: previous}, model.Newest()}, updated},
 		{[]model.Version{model.Newest()}, builtin},
 		{[]model.Version{{Number: 1, Library: earlier}, model.Newest()}, released},
 		{[]model.Version{{Number: model.NewestVersion - 1, Library: earlier}, model.Newest()}, released},

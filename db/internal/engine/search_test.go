@@ -26,6 +26,7 @@ var searchSeeds = flag.Uint64("seeds", 300, "the number of seeds of TestSearch w
 // SQLite must find intact, and which must accept a write and load from its dump.
 //
 // The leader also compares the result and the counted work of each entry with those of a new connection.
+// A third of the seeds has a queue of jobs, whose plans change as the clock moves.
 // Some writes are long ones, whose rehearsal each replica adopts, discards or misses.
 func TestSearch(t *testing.T) {
 	t.Parallel()
@@ -54,6 +55,8 @@ type search struct {
 	// texts are those that the sessions reuse. One in changing statements changes the schema.
 	texts    []string
 	changing int
+	// takeJob is the statement that uses the queue, or empty.
+	takeJob string
 	// sessions contains the open transaction of each session, or nil.
 	sessions [3]*interactive
 	results  []*model.Result
@@ -70,6 +73,9 @@ func newSearch(t *testing.T, seed uint64) *search {
 	})
 	s.fresh = openEngine(t, Config{})
 	s.changing = []int{3, 6, 40}[s.IntN(3)]
+	if seed%3 == 0 {
+		s.takeJob, s.changing = s.jobChange(), 40
+	}
 	s.texts = make([]string, 2+s.IntN(6))
 	s.log.bootstrap(map[string]string{model.SettingMaxSteps: "20000", model.SettingMaxRows: "200", model.SettingKeepChanges: s.pick("off", "1h")})
 	return s
@@ -91,6 +97,10 @@ func (s *search) run() {
 		s.write(s.valid(func() string {
 			return s.pick(s.createIndex(), s.createIndex(), s.createView(), s.createVirtual("v"))
 		}))
+		s.applyOne()
+	}
+	if s.takeJob != "" {
+		s.write(s.createJobs(s.log.time / 1e9))
 		s.applyOne()
 	}
 	for range 150 {
@@ -123,6 +133,8 @@ func (s *search) run() {
 
 func (s *search) statement() string {
 	switch {
+	case s.takeJob != "" && s.IntN(2) == 0:
+		return s.takeJob
 	case s.IntN(s.changing) == 0:
 		return s.explained(s.valid(s.definition))
 	case s.IntN(5) == 0:
@@ -217,9 +229,13 @@ func (s *search) sometimesLong(propose func()) {
 // write proposes a script.
 func (s *search) write(text string) {
 	args := s.arguments(text)
-	if s.IntN(5) == 0 {
-		s.note("the next entry has no foreign keys")
-		s.log.session = new(model.SessionValues)
+	if s.IntN(3) == 0 {
+		s.log.session = &model.SessionValues{
+			ForeignKeys: s.IntN(2) == 0, LegacyAlterTable: s.IntN(4) == 0, DeferForeignKeys: s.IntN(4) == 0,
+			Switches: sqlite.Switches(s.Uint32()) & model.KnownSwitches(model.NewestVersion),
+		}
+		s.log.session.Changes = s.Int64N(3)
+		s.note("the next entry has the session %+v", *s.log.session)
 	}
 	s.note("entry %d: %s %v", s.log.next(), text, args)
 	script := &commandpb.Script{Reservations: s.leader.txns.Reservations()}
@@ -302,6 +318,9 @@ func (s *search) applyOne() {
 
 // compare fails the test unless a replica has the result of the leader.
 func (s *search) compare(replica string, got, want *model.Result) {
+	if chain := (model.Chain{}); model.NextChain(chain, 0, 0, got) != model.NextChain(chain, 0, 0, want) {
+		s.t.Errorf("entry %d has another result chain on the %s", want.Index, replica)
+	}
 	describe := func(r *model.Result) string {
 		return fmt.Sprintf("%v, partial %t, %d steps, %+v, %+v", r.Err, r.Partial, r.Steps, r.Statements, r.Session)
 	}

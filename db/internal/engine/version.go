@@ -26,17 +26,27 @@ func (c *Config) version(x model.Execution) (model.Version, error) {
 	if v, exists := c.variants[x]; exists {
 		return v, nil
 	}
+	i := slices.IndexFunc(c.Versions, func(v model.Version) bool { return v.Number == x.Version })
 	switch {
 	case x.Version > newest.Number:
 		return newest, fmt.Errorf("%w with version %d: it contains %s; %w",
 			model.ErrVersion, x.Version, c.versionText(), model.ErrUpgrade)
-	case !slices.ContainsFunc(c.Versions, func(v model.Version) bool { return v.Number == x.Version }):
+	case i < 0:
 		return newest, fmt.Errorf("%w with version %d: it contains %s; start the previous program or a released one",
 			model.ErrVersion, x.Version, c.versionText())
+	case c.AnyPlatform:
+		return model.ForeignVariant(c.Versions[i], x), nil
 	}
 	return newest, fmt.Errorf("%w: it computes version %d differently from the program that wrote the data; %s; "+
 		"use the platform and the modules of that program, or make a backup with it and restore that in a new cluster",
 		model.ErrVersion, x.Version, sqlite.DescribeBuild())
+}
+
+// HasOtherFingerprint reports whether only Config.AnyPlatform lets a Set execute the entries of its cluster.
+func HasOtherFingerprint(s *Set) bool {
+	x := s.root.State().Execution
+	_, known := s.root.config.variants[x]
+	return x.Version != 0 && !known
 }
 
 // versionText lists the versions that the program contains.

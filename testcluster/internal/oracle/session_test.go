@@ -30,6 +30,10 @@ func compareSessions(t *testing.T, clients []sessionClient) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The scripts have no blobs, so this must change no result.
+	if _, err := c.control(t.Context(), "set", "sql.like_blobs=on"); err != nil {
+		t.Fatal(err)
+	}
 	for _, client := range clients {
 		completed := 0
 		for i := range sessionSeeds() {

@@ -132,7 +132,8 @@ func (w *sessionWriter) statement() string {
 	case n < 12:
 		return w.oneOf("insert into parent(v) values(1)", "insert into parent(v) values(1), (2)", "update parent set v = v + 1")
 	case n < 14:
-		return "insert into journal values( concat_ws('/', " + state + " ) )"
+		return "insert into journal select concat_ws('/', " + state + " )" +
+			w.oneOf("", " from owner where id like '1%'", " from owner where id glob '1*'")
 	case n < 16:
 		return "delete from parent where id = (select min(id) from parent)"
 	case n < 17:

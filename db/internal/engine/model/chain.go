@@ -7,8 +7,8 @@ import (
 )
 
 // Chain is a running hash of all results since the first entry: H = mix(H, number, code, changes and last rowid of each
-// statement, seed). Two replicas with the same Hash at the same Index had the same results for the same entries. If the
-// hashes differ, the replicas have diverged.
+// statement, effects, seed). Two replicas with the same Hash at the same Index had the same results for the same entries.
+// If the hashes differ, the replicas have diverged.
 //
 // It detects accidental differences only: it has 64 bits and no key.
 type Chain struct {
@@ -33,6 +33,9 @@ func NextChain(c Chain, index raft.Index, number uint64, r *Result) Chain {
 		for i := range r.Statements {
 			h = Mix(h, uint64(r.Statements[i].RowsAffected))
 			h = Mix(h, uint64(r.Statements[i].LastInsertID))
+		}
+		if r.Effects.Hash != 0 && !r.Repeated {
+			h = Mix(h, r.Effects.Hash)
 		}
 	}
 	return Chain{index, h}

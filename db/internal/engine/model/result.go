@@ -49,6 +49,9 @@ type Result struct {
 	// Scanned is the number of rows that it has read in full scans or for automatic indexes. It is neither stored nor a
 	// part of the chain.
 	Scanned int64
+	// Effects are those of its statements, and are not stored. Their Hash is 0 if the command was rolled back, and
+	// without the rule ChainedEffects.
+	Effects sqlite.Effects
 	// first is the memory of Statements if it has only one element, which is the most frequent case.
 	first [1]StatementResult
 	// session is the memory of Session.

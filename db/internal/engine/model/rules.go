@@ -15,6 +15,9 @@ import (
 type Rule uint32
 
 const (
+	// extendedBinding: connections are not limited by sqlite.Options.Basic.
+	extendedBinding Rule = 2
+
 	// AtomicStatements: a failed script leaves nothing, also if SQLite does not undo its statement, and RAISE(FAIL)
 	// keeps all that SQLite keeps.
 	AtomicStatements Rule = 3
@@ -139,6 +142,8 @@ const (
 	// ChangingNames: an admission marks the members at its address whatever their names, and SetMember can rename.
 	ChangingNames Rule = 6
 
+	// ChainedEffects: the result chain includes the sqlite.Effects of each entry.
+	ChainedEffects Rule = 7
 	// expiringLearners: the time after which an absent learner is removed is a setting.
 	expiringLearners Rule = 7
 	// changesWithLike: under PRAGMA like_blobs, a write with LIKE or GLOB sees the changes() of the statement before it.

@@ -1,9 +1,9 @@
 package model
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
+	"encoding/hex"
 	"errors"
 	"slices"
 	"sync"
@@ -18,9 +18,9 @@ import (
 // limits and functions) and the format of commands. All replicas execute each entry with the same version, also while
 // the nodes of a cluster are upgraded:
 //
-//   - Every program contains all versions that use the newest SQLite. The released program also contains version 1,
-//     with an earlier SQLite. The log determines which one is in use: Bootstrap sets the first one, and SetExecution
-//     changes it.
+//   - Every program contains all versions that use the newest SQLite. The released program also contains the earlier
+//     ones, each with its SQLite. The log determines which one is in use: Bootstrap sets the first one, and
+//     SetExecution changes it.
 //   - A change of this package that alters the result of an entry, even of a statement that was rejected before,
 //     belongs to a new version, see Rule.
 //   - A release increases NewestVersion by at most one.
@@ -34,6 +34,11 @@ const (
 	// BuiltinVersion is the first version that uses sqlite.Newest.
 	BuiltinVersion = 2
 )
+
+// sqliteOf contains the SQLite of each execution version.
+var sqliteOf = [NewestVersion + 1]string{
+	1: "3.53.3", 2: "3.54.1", 3: "3.54.1", 4: "3.54.1", 5: "3.54.1", 6: "3.54.1", 7: "3.54.1",
+}
 
 // Version is an execution version that the program contains.
 type Version struct {
@@ -59,28 +64,30 @@ func VariantLike(v, inUse Version) Version {
 // Newest returns the newest version.
 func Newest() Version { return Version{Number: NewestVersion, Library: sqlite.Newest} }
 
-// Versions returns the versions of a program that names the given ones, or the newest if there are none. It adds the
-// earlier versions that use the newest SQLite, because a program must open what its earlier builds have stored.
+// Versions returns the versions of a program that names the given ones, or the newest if there are none. A program must
+// open what its earlier builds have stored, so it gets each earlier version whose SQLite it has: in the next version that
+// it names, or in sqlite.Newest.
 //
-// An earlier version with another SQLite becomes version 1, because programs that bring one have numbered it
-// NewestVersion-1.
+// Programs for releases up to 0.5.0 call version 1 NewestVersion-1. Its SQLite identifies it.
 func Versions(named []Version) []Version {
-	all := slices.Clone(named)
-	if len(all) == 0 {
-		all = append(all, Newest())
+	if len(named) == 0 {
+		named = []Version{Newest()}
 	}
-	for i, v := range all {
-		if v.Number < NewestVersion && v.Library != sqlite.Newest {
-			all[i].Number = BuiltinVersion - 1
+	var all []Version
+	next := uint32(1)
+	for _, v := range named {
+		if v.Number < NewestVersion && v.Library != sqlite.Newest && v.Library.Version != sqliteOf[v.Number] {
+			v.Number = 1
 		}
-	}
-	for number := uint32(BuiltinVersion); number < min(all[len(all)-1].Number, NewestVersion); number++ {
-		i, found := slices.BinarySearchFunc(all, number, func(v Version, n uint32) int {
-			return cmp.Compare(v.Number, n)
-		})
-		if !found {
-			all = slices.Insert(all, i, Version{Number: number, Library: sqlite.Newest})
+		for ; next < min(v.Number, NewestVersion); next++ {
+			switch sqliteOf[next] {
+			case v.Library.Version:
+				all = append(all, Version{Number: next, Library: v.Library})
+			case sqlite.Newest.Version:
+				all = append(all, Version{Number: next, Library: sqlite.Newest})
+			}
 		}
+		all, next = append(all, v), v.Number+1
 	}
 	return all
 }
@@ -88,7 +95,23 @@ func Versions(named []Version) []Version {
 // Execution returns the number of the version and a hash of results that it computes.
 func (v Version) Execution() *sqlpb.Execution {
 	library := v.Library.FingerprintWith(v.unicode)
-	results := binary.BigEndian.AppendUint32(library[:], v.Number)
+	return v.executionWith(library[:])
+}
+
+// linuxUnicode17 is the fingerprint of SQLite 3.54.1 with Unicode 17 on Linux, which other systems cannot compute.
+var linuxUnicode17, _ = hex.DecodeString("4b6a48f01910f83d2d83c2e0e053563f8a26d5b65d917291c5e76bcfa786bf3d")
+
+// ForeignVariant returns the variant of v for a cluster whose platform computes another fingerprint than this one.
+func ForeignVariant(v Version, x Execution) Version {
+	if ExecutionOf(v.executionWith(linuxUnicode17)) == x {
+		v.unicode = ucd.Unicode17
+	}
+	return v
+}
+
+// executionWith returns the Execution on a platform where SQLite has a fingerprint.
+func (v Version) executionWith(library []byte) *sqlpb.Execution {
+	results := binary.BigEndian.AppendUint32(slices.Clip(library), v.Number)
 	if VectorSearch.In(v.Number) {
 		vectors := vectorFingerprint()
 		results = append(results, vectors[:]...)
@@ -103,7 +126,7 @@ var vectorFingerprint = sync.OnceValue(vector.Fingerprint)
 func Options(v Version, o sqlite.Options) sqlite.Options {
 	o.Library, o.NoVectors, o.NoSeries = v.Library, !VectorSearch.In(v.Number), !generatedSeries.In(v.Number)
 	o.Unicode, o.LikeRanges, o.NoStoredSearch = v.unicode, indexedPrefixes.In(v.Number), !StoredSearch.In(v.Number)
-	o.RangesResetChanges = !changesWithLike.In(v.Number)
+	o.Basic, o.RangesResetChanges = !extendedBinding.In(v.Number), !changesWithLike.In(v.Number)
 	if v.unicode == ucd.Unicode15 && FixedUnicode.In(v.Number) {
 		o.Unicode = ucd.Unicode15AllScripts
 	}

@@ -33,20 +33,29 @@ func PrepareRestore(ctx context.Context, source, target string) (Restorable, err
 // Prepare also reads the -wal file of the source and changes neither. No process may write to the source meanwhile. It
 // rebuilds stale indexes on expressions. The leader checks the other indexes; see [Engine.CheckUpload].
 func (o RestoreOptions) Prepare(ctx context.Context, source, target string) (Restorable, error) {
+	return o.PrepareWith(ctx, source, target, nil)
+}
+
+// PrepareWith prepares a file for a cluster on another platform, whose results m returns.
+func (o RestoreOptions) PrepareWith(
+	ctx context.Context, source, target string, m sqlite.Mathematics,
+) (Restorable, error) {
 	r := Restorable{Path: target}
 	scratch := target + ".copy"
 	defer files.RemoveDatabase(scratch)
 	if err := files.CopyDatabase(source, scratch); err != nil {
 		return r, err
 	}
-	conn, err := sqlite.Open(scratch, scratchOptionsFor(scratch))
+	options := scratchOptionsFor(scratch)
+	options.Mathematics = m
+	conn, err := sqlite.Open(scratch, options)
 	if err != nil {
 		return r, fmt.Errorf("%w: opening a copy of %s: %w", model.ErrNotRestorable, source, err)
 	}
 	stop := context.AfterFunc(ctx, conn.Interrupt)
 	err = r.inspect(conn, o)
 	if err == nil {
-		err = r.write(ctx, conn)
+		err = r.write(ctx, conn, options)
 	}
 	if err == nil {
 		err = rehearse(target, model.Newest())
@@ -107,7 +116,7 @@ func (r *Restorable) dropOmitted(conn *sqlite.Conn) error {
 }
 
 // write writes a database to r.Path with the page size, the format and the encoding of rsqld.
-func (r *Restorable) write(ctx context.Context, conn *sqlite.Conn) error {
+func (r *Restorable) write(ctx context.Context, conn *sqlite.Conn, options sqlite.Options) error {
 	format := fmt.Sprintf("PRAGMA page_size=%d; PRAGMA auto_vacuum=2;", sqlite.PageSize)
 	encoding, err := textEncoding(conn)
 	switch {
@@ -117,7 +126,7 @@ func (r *Restorable) write(ctx context.Context, conn *sqlite.Conn) error {
 	default:
 		r.warn("the texts are converted from %s to %s: their bytes and their binary order change",
 			encoding, clusterEncoding)
-		err = r.recode(ctx, conn, format)
+		err = r.recode(ctx, conn, options, format)
 	}
 	if err != nil {
 		return fmt.Errorf("converting the database: %w", err)
@@ -126,8 +135,7 @@ func (r *Restorable) write(ctx context.Context, conn *sqlite.Conn) error {
 }
 
 // recode copies a database row by row, because VACUUM keeps the encoding.
-func (r *Restorable) recode(ctx context.Context, from *sqlite.Conn, format string) error {
-	options := scratchOptionsFor(r.Path)
+func (r *Restorable) recode(ctx context.Context, from *sqlite.Conn, options sqlite.Options, format string) error {
 	options.Create = true
 	to, err := sqlite.Open(r.Path, options)
 	if err != nil {

@@ -85,7 +85,9 @@ func (w *Writer) run(index raft.Index, c *commandpb.Command, b model.Budget) (*m
 	w.meter.beginEntry(b)
 	r := &model.Result{Index: index}
 	scanned := w.Conn.Scanned()
+	w.effects = &r.Effects
 	r.Err = w.body(c, r)
+	w.effects = nil
 	r.Steps, r.Scanned = w.meter.done.Steps, w.Conn.Scanned()-scanned
 	if r.Err == nil || r.Partial {
 		err := w.CheckForeignKeys()
@@ -112,6 +114,9 @@ func (w *Writer) run(index raft.Index, c *commandpb.Command, b model.Budget) (*m
 	}
 	if r.Err != nil {
 		model.SetFailed(r)
+	}
+	if r.Err != nil && !r.Partial || !w.Follows(model.ChainedEffects) {
+		r.Effects.Hash = 0
 	}
 	return r, nil
 }

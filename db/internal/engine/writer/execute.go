@@ -92,6 +92,8 @@ func (w *Writer) runMetered(stmt *sqlite.Stmt, steps func() error) error {
 		w.config.Activity.BeginStatement()
 		defer func() { w.config.Activity.endStatement(stmt.Steps()) }()
 	}
+	w.Conn.Watch(w.effects, w.Follows(model.ChainedEffects))
+	defer w.Conn.Watch(nil, false)
 	return w.meter.run(steps)
 }
 

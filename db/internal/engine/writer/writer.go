@@ -74,6 +74,8 @@ type Writer struct {
 	pages PageCounts
 	// verify is the verification that the last entry of the batch requests, or zero. The batch ends with this entry.
 	verify [8]byte
+	// effects are those of the running entry. Other work has none.
+	effects *sqlite.Effects
 	// changes records the changed rows.
 	changes recorder
 	inserts insertCache
