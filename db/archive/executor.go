@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/rsqld/rsqld/db/archive/archivepb"
 	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -35,6 +37,8 @@ type executor struct {
 	// differing contains the databases that had other results at the newest compared checkpoint. A chain covers all
 	// earlier results, so a difference that ends was one of a diverged leader.
 	differing suspects
+	// inexact contains the databases that may have other results on this platform.
+	inexact map[model.DatabaseID]*inexactCall
 }
 
 // checkpoint contains the result chains of the leader at the end of a span.
@@ -56,7 +60,7 @@ func (x *executor) batch() int {
 func (x *executor) add(ctx context.Context, span Span, piece *archivepb.Log) error {
 	// Only a checkpoint at the end of a batch tells the databases apart, so the last one must be there.
 	mayBeLast := len(x.checkpoints) > 0 && (piece.Chain == 0 || span.Last > x.last)
-	if mayBeLast || piece.Origin.GetProgram() != x.origin.GetProgram() {
+	if mayBeLast || !proto.Equal(piece.Origin, x.origin) {
 		if err := x.flush(ctx); err != nil {
 			return err
 		}
@@ -90,6 +94,9 @@ func (x *executor) flush(ctx context.Context) error {
 			return executionError{fmt.Errorf("executing entries %d to %d again: %w",
 				batch[0].ID.Index, batch[len(batch)-1].ID.Index, older(err, x.origin))}
 		}
+		if err := x.noteInexact(batch, results); err != nil {
+			return err
+		}
 		x.compare()
 		// Apply has decoded the whole batch, also if it has stopped early, as it does at each new database.
 		x.queue, size = x.queue[len(results):], min(max(8*len(results), leastBatch), x.batch())
@@ -109,12 +116,14 @@ func (x *executor) compare() {
 		case !known || c.Hash == 0:
 		case own == c.Chain:
 			differs, x.differing = nil, nil
+			x.confirmInexact(c.Index, nil)
 		default:
 			differs = c
 		}
 	}
 	if differs != nil {
 		x.differing = x.blame(differs)
+		x.confirmInexact(differs.Index, x.differing)
 	}
 }
 

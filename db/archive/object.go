@@ -14,6 +14,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/archive/archivepb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 const (
@@ -143,7 +144,7 @@ type Program struct {
 }
 
 func (p *Program) origin() *archivepb.Origin {
-	return &archivepb.Origin{Format: formatVersion, Program: p.Version}
+	return &archivepb.Origin{Format: formatVersion, Program: p.Version, Platform: sqlite.Platform}
 }
 
 // check returns an error if the program cannot use an object.

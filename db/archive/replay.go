@@ -3,11 +3,13 @@ package archive
 import (
 	"context"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/rsqld/rsqld/db/archive/archivepb"
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -15,14 +17,22 @@ import (
 // with an error.
 func (r *Restorer) replay(ctx context.Context, set *engine.Set, h *History, p plan, done *Progress) (suspects, error) {
 	x := executor{set: set, base: p.base().Index, last: p.last, archived: chains{}}
+	x.inexact = make(map[model.DatabaseID]*inexactCall)
 	ahead := lookahead{restorer: r, book: set.Verdicts(), spans: h.after(p.base().Index), settled: set.Applied()}
 	for _, span := range p.log { // a restore that continues needs the chains of the executed spans too
 		err := ahead.settle(ctx, span.Last)
 		if err == nil {
-			err = r.readLog(ctx, span, func(piece *archivepb.Log) error { return x.add(ctx, span, piece) })
+			err = r.readLog(ctx, span, func(piece *archivepb.Log) error {
+				if x.isForeign(piece.Origin) { // a restore that continues would not know the inexact calls
+					if err := os.RemoveAll(r.origin()); err != nil {
+						return err
+					}
+				}
+				return x.add(ctx, span, piece)
+			})
 		}
 		if err != nil {
-			return x.differing, err
+			return x.suspects(), err
 		}
 		r.advance(done, set.Applied())
 	}
@@ -30,7 +40,7 @@ func (r *Restorer) replay(ctx context.Context, set *engine.Set, h *History, p pl
 	if err == nil && set.Applied() != p.last {
 		err = fmt.Errorf("the restore ended at entry %d instead of %d", set.Applied(), p.last)
 	}
-	return x.differing, err
+	return x.suspects(), err
 }
 
 func (r *Restorer) readLog(ctx context.Context, span Span, f func(*archivepb.Log) error) error {

@@ -238,7 +238,7 @@ func (r *Restorer) execute(ctx context.Context, h *History, p plan) (got result,
 		err = os.WriteFile(r.executed(), []byte(end), 0o600)
 	}
 	if len(got.suspects) > 0 { // a restore that continues might not see the difference
-		err = errors.Join(err, os.Remove(r.origin()))
+		err = errors.Join(err, os.RemoveAll(r.origin()))
 	}
 	if err != nil {
 		return result{}, errors.Join(err, got.set.Close())
@@ -274,6 +274,7 @@ func (r *Restorer) open(h *History, p plan) (*engine.Set, error) {
 		return nil, err
 	}
 	config := engine.Config{Dir: r.database(), SnapshotDir: r.temporary(), Versions: r.Program.Executions, Logger: r.Logger}
+	config.AnyPlatform = true
 	for {
 		set, err := engine.OpenSet(config)
 		if err != nil {

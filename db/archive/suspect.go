@@ -36,6 +36,9 @@ func isExecutionError(err error) bool {
 
 // review leaves in a result the suspects that the caller needs and that no later snapshot confirms.
 func (r *Restorer) review(ctx context.Context, h *History, got *result) error {
+	if err := r.confirmAhead(ctx, h, got); err != nil {
+		return err
+	}
 	found := suspects{}
 	for _, d := range got.set.Databases() {
 		why := h.suspicion(got.plan.base(), d.ID)
@@ -93,35 +96,41 @@ func (r *Restorer) aside() *Restorer {
 	return &other
 }
 
-// hashes executes a plan, and returns the hashes of those of some databases that it leaves readable.
-func (r *Restorer) hashes(
-	ctx context.Context, h *History, p plan, ids []model.DatabaseID,
-) (_ map[model.DatabaseID][sha256.Size]byte, err error) {
+// executeAside executes a plan with databases of its own, and calls use unless the engine fails.
+func (r *Restorer) executeAside(ctx context.Context, h *History, p plan, use func(result) error) (err error) {
 	r = r.aside()
 	if err := os.RemoveAll(r.database()); err != nil { // of an interrupted restore
-		return nil, err
+		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(r.database())) }()
 	got, err := r.execute(ctx, h, p)
 	if isExecutionError(err) {
-		r.warn("a suspect state cannot be compared with a later snapshot", err)
-		return nil, nil
+		r.warn("a suspect state cannot be compared with a later one", err)
+		return nil
 	} else if err != nil {
-		return nil, err
+		return err
 	}
-	defer func() { err = errors.Join(err, got.set.Close()) }()
+	return errors.Join(use(got), got.set.Close())
+}
+
+// hashes executes a plan, and returns the hashes of those of some databases that it leaves readable.
+func (r *Restorer) hashes(
+	ctx context.Context, h *History, p plan, ids []model.DatabaseID,
+) (map[model.DatabaseID][sha256.Size]byte, error) {
 	hashes := make(map[model.DatabaseID][sha256.Size]byte)
-	for _, d := range got.set.Databases() {
-		if _, isWanted := slices.BinarySearch(ids, d.ID); !isWanted {
-			continue
+	return hashes, r.executeAside(ctx, h, p, func(got result) error {
+		for _, d := range got.set.Databases() {
+			if _, isWanted := slices.BinarySearch(ids, d.ID); !isWanted {
+				continue
+			}
+			if hash, err := got.set.ContentHash(ctx, d.ID); err == nil {
+				hashes[d.ID] = hash
+			} else if !model.Damaged(err) && got.set.Outage(d.ID) == nil {
+				return err
+			}
 		}
-		if hash, err := got.set.ContentHash(ctx, d.ID); err == nil {
-			hashes[d.ID] = hash
-		} else if !model.Damaged(err) && got.set.Outage(d.ID) == nil {
-			return nil, err
-		}
-	}
-	return hashes, nil
+		return nil
+	})
 }
 
 // checkSuspects returns the moments from an index on that only a wrong snapshot leads to. If the first snapshot of a

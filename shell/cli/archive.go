@@ -193,8 +193,14 @@ func (j *archiveJob) noteSuspect(d engine.Database, why error) {
 		j.progress.printf("warning: %v\n", why)
 		return
 	}
-	j.suspects[d.ID] = fmt.Errorf("%w; choose another moment, or accept possibly wrong rows with --allow-suspect", why)
+	remedy := "choose another moment"
+	if errors.Is(why, archive.ErrPlatform) {
+		remedy = platformRemedy
+	}
+	j.suspects[d.ID] = fmt.Errorf("%w; %s, or accept possibly wrong rows with --allow-suspect", why, remedy)
 }
+
+const platformRemedy = "run the command on the system and processor of the cluster, for example in a container"
 
 // useArchive executes verify or restore in a directory for temporary files.
 func (e *Environment) useArchive(ctx context.Context, action string, j *archiveJob, store archive.Store) (err error) {
@@ -318,6 +324,9 @@ func (e *Environment) verifyArchive(ctx context.Context, j *archiveJob) error {
 	restored, err := j.restorer.RestoreSet(ctx, j.history, archive.Target{})
 	if err == nil {
 		err = errors.Join(checkDatabases(ctx, restored, j.progress), restored.Close())
+	}
+	if errors.Is(err, archive.ErrPlatform) {
+		return fmt.Errorf("%w; %s", err, platformRemedy)
 	}
 	if errors.Is(err, archive.ErrSuspect) {
 		return fmt.Errorf("%w; `rsqld verify` and then `rsqld archive snapshot` repair the newest state; "+

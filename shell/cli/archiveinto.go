@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -45,6 +46,12 @@ func (e *Environment) restoreInto(ctx context.Context, f *founding) (err error) 
 	if err != nil {
 		return err
 	}
+	if len(f.current.Warnings) > 0 { // indexes may have been rebuilt with the arithmetic of this platform
+		file.Content, file.Path = nil, filepath.Join(j.restorer.Dir, restoredName)
+		if err := saveExport(f.current, file.Path); err != nil {
+			return err
+		}
+	}
 	name, limit := j.options.into, from.MaxBytes
 	if limit != 0 {
 		limit = max(limit, file.Size) // it may have been lowered below the size
@@ -81,11 +88,7 @@ func (e *Environment) fillInto(
 ) error {
 	name := j.options.into
 	return e.withControl(ctx, j.cluster, name, func(c control.Client) error {
-		sender := restore.Sender{
-			Control: c.Visit, File: file, Stage: j.progress.set,
-			Sent: func(bytes int64) { j.progress.set(fmt.Sprintf("uploading %d of %d bytes", bytes, file.Size)) },
-		}
-		_, err := sender.Send(ctx)
+		err := e.uploadInto(ctx, j, c, file)
 		if err == nil && from.MaxBytes != 0 && from.MaxBytes < file.Size {
 			err = c.LimitDatabase(ctx, name, from.MaxBytes)
 		}
@@ -94,4 +97,20 @@ func (e *Environment) fillInto(
 		}
 		return err
 	})
+}
+
+// uploadInto gives the database of --into its content. A file on the disk is prepared for the cluster first.
+func (e *Environment) uploadInto(ctx context.Context, j *archiveJob, c control.Client, file engine.Restorable) error {
+	if file.Content == nil {
+		into := j.cluster
+		into.database = j.options.into
+		j.progress.stop()
+		return e.restore(ctx, into, file.Path, archivedCopy, true)
+	}
+	sender := restore.Sender{
+		Control: c.Visit, File: file, Stage: j.progress.set,
+		Sent: func(bytes int64) { j.progress.set(fmt.Sprintf("uploading %d of %d bytes", bytes, file.Size)) },
+	}
+	_, err := sender.Send(ctx)
+	return err
 }

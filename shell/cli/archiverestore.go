@@ -21,8 +21,8 @@ import (
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
-// archivedCopy is the name of a temporary file in messages.
-const archivedCopy = "the archived copy"
+// restoredName is the name of a temporary file, and archivedCopy its name in messages.
+const restoredName, archivedCopy = "restored.sqlite", "the archived copy"
 
 // restoreArchive restores a moment to a file, to a new cluster or to a running one.
 func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) (err error) {
@@ -58,7 +58,7 @@ func (e *Environment) restoreArchive(ctx context.Context, j *archiveJob) (err er
 	if err := j.suspects[d.ID]; err != nil && j.restorer.Database != "" {
 		return err
 	}
-	file := cmp.Or(o.output, filepath.Join(j.restorer.Dir, "restored.sqlite"))
+	file := cmp.Or(o.output, filepath.Join(j.restorer.Dir, restoredName))
 	if o.data == "" && o.into == "" {
 		if err := saveBackup(ctx, set, d, file, j.progress); err != nil {
 			return err
@@ -179,6 +179,10 @@ func saveBackup(ctx context.Context, set *engine.Set, d engine.Database, path st
 	}
 	defer func() { err = errors.Join(err, backup.Close()) }()
 	progress.set("writing " + path)
+	return saveExport(backup, path)
+}
+
+func saveExport(backup *engine.Export, path string) error {
 	file, err := wholefile.Restart(path)
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/engine"
 	dbrestore "github.com/rsqld/rsqld/db/restore"
+	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/db/userfile"
 	"github.com/rsqld/rsqld/shell/internal/tempdir"
 )
@@ -87,6 +88,7 @@ func (r *restore) prepare(ctx context.Context) error {
 	progress := newProgress(s.Stderr, s.Live, s.Now, "restore", 0)
 	progress.updateStage("reading " + r.name())
 	defer progress.keepShowing()()
+	r.status, r.statusErr = control.New(s.Client.Control).Status(ctx)
 	source, err := r.database(ctx, progress)
 	if err != nil {
 		return err
@@ -94,9 +96,13 @@ func (r *restore) prepare(ctx context.Context) error {
 	progress.updateStage("checking and converting " + r.name())
 	// The default applies if the node does not report the setting. confirm reports the error.
 	options := engine.RestoreOptions{Database: s.database()}
-	r.status, r.statusErr = control.New(s.Client.Control).Status(ctx)
 	options.MaxValue, _ = strconv.ParseInt(r.status["setting."+engine.SettingMaxValue], 10, 64)
-	if r.prepared, err = options.Prepare(ctx, source, filepath.Join(r.dir, "prepared.sqlite")); err != nil {
+	target := filepath.Join(r.dir, "prepared.sqlite")
+	err = r.compute(ctx, progress, target, func(m sqlite.Mathematics) (err error) {
+		r.prepared, err = options.PrepareWith(ctx, source, target, m)
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	for _, warning := range r.prepared.Warnings {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/db/userfile"
 )
 
@@ -28,8 +29,10 @@ func (r *restore) database(ctx context.Context, progress *progress) (path string
 		return r.source, nil // its -wal file belongs to it
 	case kind == userfile.SQLite:
 		err = unpack(ctx, content, path)
+	case kind == userfile.Plain && r.sharesArithmetic():
+		err = r.executeDump(ctx, progress, content, path, nil)
 	case kind == userfile.Plain:
-		err = r.executeDump(ctx, progress, content, path)
+		err = r.executeForeignDump(ctx, progress, content, path)
 	default:
 		err = fmt.Errorf("%w: %w", engine.ErrNotRestorable, kind.Refusal())
 	}
@@ -57,8 +60,10 @@ func unpack(ctx context.Context, content io.Reader, path string) error {
 }
 
 // executeDump creates a database from a dump.
-func (r *restore) executeDump(ctx context.Context, progress *progress, content io.Reader, path string) (err error) {
-	conn, err := openStaged(path)
+func (r *restore) executeDump(
+	ctx context.Context, progress *progress, content io.Reader, path string, m sqlite.Mathematics,
+) (err error) {
+	conn, err := openStaged(path, m)
 	if err != nil {
 		return err
 	}

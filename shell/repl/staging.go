@@ -51,7 +51,7 @@ func newStaging(s *Shell, r *reading) (*staging, error) {
 	l := &staging{shell: s, name: cmp.Or(r.name, "the dump"), dir: dir, lines: make(map[string]int), footprint: newFootprint()}
 	l.progress = newProgress(s.Stderr, s.Live, s.Now, "reading "+l.name, r.text.Size())
 	l.stopProgress = l.progress.keepShowing()
-	l.conn, err = openStaged(filepath.Join(dir, "dump.sqlite"))
+	l.conn, err = openStaged(filepath.Join(dir, "dump.sqlite"), nil)
 	if err == nil {
 		l.conn.SetProgress(stepsPerLook, func() bool { return l.ended != nil && l.ended() })
 		l.spool, err = newSpool(filepath.Join(dir, "statements"))
@@ -62,9 +62,11 @@ func newStaging(s *Shell, r *reading) (*staging, error) {
 	return l, nil
 }
 
-// openStaged creates a database for the statements of a dump, and begins its transaction.
-func openStaged(path string) (*sqlite.Conn, error) {
-	conn, err := sqlite.Open(path, stagingOptions())
+// openStaged creates a database for the statements of a dump, and begins its transaction. m may be nil.
+func openStaged(path string, m sqlite.Mathematics) (*sqlite.Conn, error) {
+	options := stagingOptions()
+	options.Mathematics = m
+	conn, err := sqlite.Open(path, options)
 	if err != nil {
 		return nil, err
 	}

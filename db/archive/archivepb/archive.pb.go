@@ -10,12 +10,11 @@
 package archivepb
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -28,8 +27,9 @@ const (
 // Origin describes the program that has written an object.
 type Origin struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Format        uint32                 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"`  // of the object, now 1
-	Program       string                 `protobuf:"bytes,2,opt,name=program,proto3" json:"program,omitempty"` // version of rsqld
+	Format        uint32                 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"`    // of the object, now 1
+	Program       string                 `protobuf:"bytes,2,opt,name=program,proto3" json:"program,omitempty"`   // version of rsqld
+	Platform      string                 `protobuf:"bytes,3,opt,name=platform,proto3" json:"platform,omitempty"` // such as linux/amd64; empty up to 0.5.0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -74,6 +74,13 @@ func (x *Origin) GetFormat() uint32 {
 func (x *Origin) GetProgram() string {
 	if x != nil {
 		return x.Program
+	}
+	return ""
+}
+
+func (x *Origin) GetPlatform() string {
+	if x != nil {
+		return x.Platform
 	}
 	return ""
 }
@@ -823,10 +830,11 @@ var File_db_archive_archive_proto protoreflect.FileDescriptor
 
 const file_db_archive_archive_proto_rawDesc = "" +
 	"\n" +
-	"\x18db/archive/archive.proto\x12\x10rsqld.archive.v1\":\n" +
+	"\x18db/archive/archive.proto\x12\x10rsqld.archive.v1\"V\n" +
 	"\x06Origin\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x18\n" +
-	"\aprogram\x18\x02 \x01(\tR\aprogram\"\xc7\x01\n" +
+	"\aprogram\x18\x02 \x01(\tR\aprogram\x12\x1a\n" +
+	"\bplatform\x18\x03 \x01(\tR\bplatform\"\xc7\x01\n" +
 	"\x03Log\x120\n" +
 	"\x06origin\x18\x01 \x01(\v2\x18.rsqld.archive.v1.OriginR\x06origin\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x121\n" +

@@ -45,6 +45,9 @@ func (c *caller) status(context.Context, raft.Term, []string) (*session.Table, *
 	add("leader", uint64(status.Raft.Leader))
 	add("commit", c.shownIndex(uint64(status.Raft.Commit)))
 	add("execution", ad.engine.Execution())
+	if v, err := ad.engine.VersionInUse(); err == nil { // otherwise the node computes nothing, and says so
+		add("arithmetic", v.Library.Arithmetic())
+	}
 	addUnbound("upgrade", ad.upgrader.Warning())
 	add("applied", c.shownIndex(uint64(ad.replica.Applied())))
 	add("data_age", ad.progress.DataAge())
