@@ -248,6 +248,14 @@ changes:
 upgrade:
 	@$(TEST) -v -tags upgrade -timeout 20m -run '^TestUpgrade' $(PROCESS)
 
+## Run the tests of the engine with the previous SQLite
+previous:
+	@$(TEST) --memory --module=db/previous -timeout 30m .
+
+## Compare amd64 with arm64 on numbers from SEED (needs Linux on amd64, and qemu-user)
+arm:
+	@$(TEST) -tags upgrade -timeout 20m -run '^TestArm64$$' $(PROCESS) -seed $(SEED)
+
 ## Restore 20 random moments of a cluster whose leaders and object store fail for TIME (10m),
 ## encrypted with KEY=1 (builds versitygw)
 archive:

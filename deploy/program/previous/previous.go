@@ -1,12 +1,11 @@
-// Package previous contains execution version 1, with its own version of SQLite.
+// Package previous contains execution version 1, with its own version of SQLite. That version needs no sqlite.Extended,
+// so its table never changes.
 package previous
 
 import (
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
-
-//go:generate sh -c "sed -f table.sed ../../../db/sqlite/newest.go | gofmt >table.go"
 
 // Version returns execution version 1. It panics if package sqlite cannot use its SQLite.
 func Version() engine.Version {

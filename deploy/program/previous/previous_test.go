@@ -1,8 +1,6 @@
 package previous_test
 
 import (
-	"os"
-	"os/exec"
 	"testing"
 
 	"github.com/rsqld/rsqld/db/engine"
@@ -21,19 +19,5 @@ func TestSelfTest(t *testing.T) {
 	}
 	if v.Library.Version == sqlite.Newest.Version || v.Library.Fingerprint() == sqlite.Newest.Fingerprint() || v.Number != 1 {
 		t.Errorf("version %d has SQLite %s, and version %d has %s", v.Number, v.Library.Version, engine.NewestVersion, sqlite.Newest.Version)
-	}
-}
-
-// table.go is generated from the table of the newest SQLite.
-func TestTable(t *testing.T) {
-	before, err := os.ReadFile("table.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if out, err := exec.Command("go", "generate", ".").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	if after, err := os.ReadFile("table.go"); err != nil || string(after) != string(before) {
-		t.Errorf("table.go is older than db/sqlite/newest.go: commit what go generate has written (%v)", err)
 	}
 }

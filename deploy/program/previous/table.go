@@ -3,7 +3,7 @@ package previous
 import (
 	"reflect"
 
-	//lint:ignore ST1001 This file is generated from one of package sqlite, and uses its names.
+	//lint:ignore ST1001 The table has the form of the one in package sqlite.
 	. "github.com/rsqld/rsqld/db/sqlite"
 
 	lib "rsqld.invalid/sqlite/previous/lib"

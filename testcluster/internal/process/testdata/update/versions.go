@@ -1,0 +1,6 @@
+package main
+
+import "github.com/rsqld/rsqld/db/previous"
+
+// This is all that embedded.go needs for the update.
+func init() { config.Versions = previous.Versions() }

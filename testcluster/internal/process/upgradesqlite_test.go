@@ -1,0 +1,85 @@
+//go:build upgrade
+
+package process
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"testing"
+
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/testcluster/internal/harness"
+	"github.com/rsqld/rsqld/testcluster/internal/release"
+)
+
+// TestUpgradeSQLite replaces the nodes of the newest release under load by programs that execute its entries with
+// package previous, and the later ones with another library. The archive must restore each stage.
+func TestUpgradeSQLite(t *testing.T) {
+	source, err := release.Newest().Source()
+	harness.Must(t, err)
+	released, err := release.Newest().Program()
+	harness.Must(t, err)
+	const module = "../../../db/previous"
+	defer func(current string) { Binary = current }(Binary)
+	Binary = buildUpdate(t, module, "program.go")
+	t.Run("program", func(t *testing.T) { updateSQLite(t, released, Binary) })
+	t.Run("embedded", func(t *testing.T) {
+		updateSQLite(t, buildUpdate(t, source, "embedded.go"), buildUpdate(t, module, "embedded.go", "versions.go"))
+	})
+}
+
+// buildUpdate builds files of testdata/update in a module.
+func buildUpdate(t *testing.T, module string, files ...string) string {
+	program := filepath.Join(t.TempDir(), "program")
+	args := []string{"build", "-mod=readonly", "-o", program}
+	for _, file := range files {
+		path, err := filepath.Abs(filepath.Join("testdata", "update", file))
+		harness.Must(t, err)
+		args = append(args, path)
+	}
+	_, err := release.Run(module, "go", args...)
+	harness.Must(t, err)
+	return program
+}
+
+func updateSQLite(t *testing.T, before, after string) {
+	store := "file://" + t.TempDir()
+	u := &upgrade{t: t, chance: rand.New(rand.NewPCG(1, 1))}
+	for i := range 3 {
+		p := New(t, fmt.Sprint("n", i+1), "--archive", store)
+		if i > 0 {
+			p.Joins(u.nodes[0], u.nodes[0])
+		}
+		p.program = before
+		u.nodes = append(u.nodes, p.Start())
+	}
+	AwaitVoters(t, 3, u.nodes...)
+	first := u.nodes[0]
+	first.Exec("create table stage(matched)", "create virtual table f using fts5(a)", "insert into f values('abc')")
+	u.ledger = openLedger(t, 4, onlyDefault, u.nodes...)
+	var stages []int64
+	for i := range len(u.nodes) + 1 {
+		if i == len(u.nodes) {
+			u.awaitExecution(engine.NewestVersion)
+		}
+		// Both values are 1 only if the binding reaches the private structures of the library.
+		first.Exec("pragma like_blobs=on; insert into stage select (x'61' like 'a%') * f from f")
+		first.EventuallyValue(int64(i+1), "select sum(matched) from stage")
+		stages = append(stages, first.applied(t.Context()))
+		if i < len(u.nodes) {
+			u.replace(u.nodes[i], after)
+		}
+	}
+	u.ledger.await(100)
+	u.ledger.close(u.nodes)
+	if failed := u.ledger.failed.Load(); failed > 0 {
+		t.Errorf("%d writes failed", failed)
+	}
+	archivedBy(t, first, store)
+	for i, index := range stages {
+		name := fmt.Sprint("stage", i)
+		operator{t}.at(first, "archive", "restore", store, "--index", fmt.Sprint(index), "--into", name)
+		first.In(name).EventuallyValue(int64(i+1), "select sum(matched) from stage")
+	}
+}
