@@ -61,6 +61,11 @@ func TestConflictRates(t *testing.T) {
 			_, err := c.within(ctx, c.conn.Commit, concurrent, create)
 			return err
 		}},
+		{"the newest row", 1, 0, func(ctx context.Context, c *Client, _ *rand.Rand) error {
+			_, err := c.within(ctx, c.conn.Commit, concurrent, "insert into pot(n) values(0)",
+				"update pot set n = 1 where id = (select max(id) from pot)")
+			return err
+		}},
 		{"upserts", 1, 0, func(ctx context.Context, c *Client, _ *rand.Rand) error {
 			_, err := c.within(ctx, c.conn.Commit, concurrent, "insert into pot(n) values(1) on conflict do nothing")
 			return err

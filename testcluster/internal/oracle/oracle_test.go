@@ -201,7 +201,7 @@ func TestInterleavedSameAsSQLite(t *testing.T) {
 		}
 	}
 	t.Logf("oracle: interleavings: %+v", total)
-	if isRepresentative() && (total.pipelined == 0 || total.concurrent == 0 || total.conflicts == 0 || total.kills == 0) {
+	if isRepresentative() && min(total.pipelined, total.concurrent, total.conflicts, total.kills, total.polled) == 0 {
 		t.Errorf("the interleavings are too harmless to prove much: %+v", total)
 	}
 }

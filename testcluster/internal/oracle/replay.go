@@ -17,6 +17,8 @@ type interleavingTally struct {
 	// pipelined and concurrent count the committed transactions.
 	pipelined, concurrent int
 	conflicts, kills      int
+	// polled counts the rows that readers have polled.
+	polled int
 }
 
 // attempt is a transaction with the answers that its client has received.
@@ -38,6 +40,8 @@ type interleaver struct {
 	attempts [interleavedClients][]attempt
 	// halfway is closed when the first client has run half of its transactions.
 	halfway chan struct{}
+	// polled contains the rows that poll has read.
+	polled [][]any
 }
 
 // interleave runs the interleavings of a round on empty databases, and replays each on its model. It returns the first
@@ -58,6 +62,9 @@ func (c *cluster) interleave(ctx context.Context, round []interleaving, t *inter
 		}
 		defer func() { err = errors.Join(in.model.close(), err) }()
 		if err := in.createSchema(ctx); err != nil {
+			return err
+		}
+		if err := in.chooseKind(ctx); err != nil {
 			return err
 		}
 		all = append(all, in)
@@ -87,6 +94,19 @@ func (in *interleaver) createSchema(ctx context.Context) error {
 	return errors.Join(err, door.close(ctx))
 }
 
+// chooseKind sets sql.transactions for the database, and waits until all nodes have applied that.
+func (in *interleaver) chooseKind(ctx context.Context) error {
+	kind := "exclusive"
+	if in.bySetting {
+		kind = "always-concurrent"
+	}
+	_, err := in.database.control(ctx, "set", "sql.transactions."+in.database.name+"="+kind)
+	for node := 1; node <= nodes && err == nil; node++ {
+		_, err = in.database.read(ctx, node, single("select 1"))
+	}
+	return err
+}
+
 // compare compares the answers of the clients and the rows of all replicas with the model.
 func (in *interleaver) compare(ctx context.Context, t *interleavingTally) error {
 	if in.kill {
@@ -95,14 +115,22 @@ func (in *interleaver) compare(ctx context.Context, t *interleavingTally) error 
 	if err := in.replay(ctx, t); err != nil {
 		return err
 	}
+	t.polled += len(in.polled)
+	if err := in.checkPolled(); err != nil {
+		return err
+	}
 	run := &comparison{options: in.start.options, database: in.database, model: in.model, tally: newTally(), others: &noise{}}
 	return run.compareReplicas(ctx)
 }
 
 // run runs all clients, and kills the leader if the interleaving asks for that.
 func (in *interleaver) run(ctx context.Context) error {
-	var group sync.WaitGroup
-	var errs [interleavedClients + 1]error
+	var group, reader sync.WaitGroup
+	var errs [interleavedClients + 2]error
+	stop := make(chan struct{})
+	if in.bySetting {
+		reader.Go(func() { errs[interleavedClients+1] = in.poll(ctx, stop) })
+	}
 	for client, transactions := range in.clients {
 		group.Go(func() { errs[client] = in.runClient(ctx, client, transactions) })
 	}
@@ -110,6 +138,8 @@ func (in *interleaver) run(ctx context.Context) error {
 		errs[interleavedClients] = in.database.killLeader(ctx)
 	}
 	group.Wait()
+	close(stop)
+	reader.Wait()
 	return errors.Join(errs[:]...)
 }
 
@@ -172,7 +202,7 @@ func (in *interleaver) replay(ctx context.Context, t *interleavingTally) error {
 		if err := a.replay(in.model); err != nil {
 			return fmt.Errorf("commit %d, %v: %w", turn, a.transaction, err)
 		}
-		t.count(a)
+		t.count(in.isConcurrent(a.transaction))
 	}
 	for client := range in.attempts {
 		for number := range in.attempts[client] {
@@ -180,7 +210,7 @@ func (in *interleaver) replay(ctx context.Context, t *interleavingTally) error {
 			case a.ending() == nil && !stored[a]:
 				return &difference{"commit", fmt.Sprintf("%v was acknowledged but is not stored", a.transaction)}
 			case a.ending() == nil || a.ending().code != codeConflict:
-			case !a.transaction[0].has(beginConcurrent):
+			case !in.isConcurrent(a.transaction):
 				return &difference{"conflict", fmt.Sprintf("%v is not concurrent: %v", a.transaction, a.answers)}
 			default:
 				t.conflicts++
@@ -197,6 +227,9 @@ func (a *attempt) replay(m *model) error {
 		if f := got.failure(); f != nil && f.effect == unknown {
 			got = answer{{}} // a COMMIT that has taken effect
 		} else if f == nil && r.has(insertAuto) {
+			if err := a.checkID(m, i, got[0].rows[0][0].(int64)); err != nil {
+				return err
+			}
 			r.statements = []statement{{insertAutoAs, []any{r.statements[0].args[0], got[0].rows[0][0]}}}
 		}
 		if err := compareAnswers("answer", r, got, m.run(r)); err != nil {
@@ -207,8 +240,8 @@ func (a *attempt) replay(m *model) error {
 }
 
 // count adds a committed transaction.
-func (t *interleavingTally) count(a *attempt) {
-	if a.transaction[0].has(beginConcurrent) {
+func (t *interleavingTally) count(isConcurrent bool) {
+	if isConcurrent {
 		t.concurrent++
 	} else {
 		t.pipelined++

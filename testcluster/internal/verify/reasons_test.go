@@ -12,6 +12,8 @@ var reasons = []reason{
 	{"transport/wire/joinpb", "JoinRequest.ChosenPort JoinRequest.GetChosenPort JoinAnswer.PortTaken JoinAnswer.GetPortTaken",
 		"only the leader knows whether a stopped member has a port"},
 	{"db/sqlite", "Fuse Options.Fuse Conn.BypassCache", "only the binding sees the syncs and descriptors of SQLite"},
+	{"db/sqlite", "AnyTree Stmt.Traversed", "only the binding sees whether a program depends on the order of rows"},
+	{"transport/wire/sqlpb", "Begin.OrderIds Begin.GetOrderIds", "only a relay knows why a transaction is concurrent"},
 	{"db/engine", "Config.Fuse", "a failed sync ends the writes to the log and to all databases"},
 	{"db/sqlite", "Options.RangesResetChanges Options.Basic", "the execution version selects them"},
 	{"db/sqlite", "Extended Opcodes Table.Extended", "the table of a previous SQLite is in another module"},

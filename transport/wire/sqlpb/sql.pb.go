@@ -1284,7 +1284,10 @@ type Begin struct {
 	Adaptable bool `protobuf:"varint,14,opt,name=adaptable,proto3" json:"adaptable,omitempty"`
 	// brief, with read_only, promises that the client ends the transaction without waiting for anything. It may then use
 	// the readers that other transactions must leave to single reads.
-	Brief         bool `protobuf:"varint,15,opt,name=brief,proto3" json:"brief,omitempty"`
+	Brief bool `protobuf:"varint,15,opt,name=brief,proto3" json:"brief,omitempty"`
+	// order_ids, with concurrent, makes the keys that the transaction generates follow the order of the commits. A relay
+	// sets it if only the setting sql.transactions has made the transaction concurrent.
+	OrderIds      bool `protobuf:"varint,16,opt,name=order_ids,json=orderIds,proto3" json:"order_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1420,6 +1423,13 @@ func (x *Begin) GetAdaptable() bool {
 func (x *Begin) GetBrief() bool {
 	if x != nil {
 		return x.Brief
+	}
+	return false
+}
+
+func (x *Begin) GetOrderIds() bool {
+	if x != nil {
+		return x.OrderIds
 	}
 	return false
 }
@@ -2401,7 +2411,7 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x0esession_values\x18\f \x01(\v2\x1b.rsqld.sql.v1.SessionValuesR\rsessionValues\x12\x14\n" +
 	"\x05heavy\x18\r \x01(\bR\x05heavy\x12\x10\n" +
 	"\x03key\x18\x0e \x01(\tR\x03key\x12\"\n" +
-	"\facknowledged\x18\x0f \x01(\bR\facknowledged\"\x86\x04\n" +
+	"\facknowledged\x18\x0f \x01(\bR\facknowledged\"\xa3\x04\n" +
 	"\x05Begin\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tread_only\x18\x02 \x01(\bR\breadOnly\x12)\n" +
@@ -2421,7 +2431,8 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\texclusive\x18\f \x01(\bR\texclusive\x12&\n" +
 	"\x0flock_timeout_ms\x18\r \x01(\rR\rlockTimeoutMs\x12\x1c\n" +
 	"\tadaptable\x18\x0e \x01(\bR\tadaptable\x12\x14\n" +
-	"\x05brief\x18\x0f \x01(\bR\x05brief\"I\n" +
+	"\x05brief\x18\x0f \x01(\bR\x05brief\x12\x1b\n" +
+	"\torder_ids\x18\x10 \x01(\bR\borderIds\"I\n" +
 	"\x06Commit\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x1d\n" +

@@ -150,6 +150,9 @@ func (t *Transaction) validate(w *writer.Writer, earliest int64) error {
 			}
 			continue
 		}
+		if err := t.checkLargestID(w, r.step.GetStatement()); err != nil {
+			return err
+		}
 		r.step.Time = max(r.step.Time, earliest)
 		w.StepContext(r.step.Time, keys.of(r.isRead), r.step.Seed)
 		hash, rowID := newResultHash(), w.Conn.LastInsertRowID()

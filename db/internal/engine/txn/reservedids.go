@@ -21,7 +21,7 @@ const (
 
 // ReservedIDs chooses the ids of the rows that concurrent transactions insert. SQLite would give each of them the same
 // next rowid, so that all but one would conflict. The ids become arguments of the INSERT, so a repetition and the entry
-// have the same ids.
+// have the same ids. idorder.go keeps them from changing results.
 //
 // A reservation is not a lock: a statement with an explicit id can take a reserved one, and so can one that must keep
 // automatic ids. The zero value is ready for use.
@@ -56,7 +56,16 @@ func (r *ReservedIDs) Rewrite(
 	if owner.keepsLock && r.isEmpty() {
 		return nil, nil
 	}
-	return w.WithIDs(stmt, s, func(ids writer.NewIDs) (int64, bool) { return r.reserve(owner, ids) })
+	var chosen writer.NewIDs
+	rewritten, err := w.WithIDs(stmt, s, func(ids writer.NewIDs) (_ int64, isExplicit bool) {
+		chosen = ids
+		chosen.Last, isExplicit = r.reserve(owner, ids)
+		return chosen.Last, isExplicit
+	})
+	if rewritten != nil && !owner.keepsLock {
+		owner.order.add(reservedInsert{statement: rewritten, label: owner.request.Label, ids: chosen})
+	}
+	return rewritten, err
 }
 
 func (r *ReservedIDs) isEmpty() bool {
@@ -92,6 +101,9 @@ func (r *ReservedIDs) Release(owner *Transaction) {
 // reserve reserves ids above those of other transactions, and returns the one before them. A transaction that keeps the
 // lock needs no reservation, and explicit ids only if the automatic ones are reserved.
 func (r *ReservedIDs) reserve(owner *Transaction, ids writer.NewIDs) (last int64, isExplicit bool) {
+	if ids.AreChecked { // an insert that skips a reserved id could violate the constraint
+		return 0, false
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last = ids.Last

@@ -92,6 +92,9 @@ func haveSamePragmas(a, b model.SessionValues) bool {
 func (t *Transaction) replayVisible(w *writer.Writer, writes []*observed) error {
 	defer t.readSet.beginRepetition(w, len(writes))()
 	for _, o := range writes {
+		if err := t.checkLargestID(w, o.step.GetStatement()); err != nil {
+			return &writer.FatalError{Err: err}
+		}
 		w.Conn.SetCounters(o.before.Counters)
 		err := w.Replay(o.step, t.keys.writes)
 		if errors.Is(err, model.ErrStepDiffers) {

@@ -73,6 +73,11 @@ func (t *Transaction) run(
 		w.StepContext(t.time, t.keys.reads, o.Seed)
 		err = t.read(ctx, w, stmt, step, &r)
 	}
+	if _, isFatal := errors.AsType[*writer.FatalError](err); !isFatal || model.Deterministic(err) {
+		if conflict := t.checkTraversal(stmt, isStep); conflict != nil { // an error can show the order too
+			err = &writer.FatalError{Err: conflict}
+		}
+	}
 	if err != nil && r.Rows != nil {
 		err = errors.Join(err, r.closeRows())
 	}

@@ -63,6 +63,7 @@ type Transaction struct {
 	// held.
 	keepsLock, isLarge bool
 	readSet            readSet
+	order              idOrder
 	// hasLostID reports that another row has taken a reserved id. It is guarded by the writer's lock.
 	hasLostID bool
 	// writing is the label of the running write, and displacing the result of Displacing.
@@ -144,7 +145,7 @@ func (t *Transaction) keepLock(*Hold) {
 }
 
 // KeepsLock reports whether the caller must hold the write lock until the transaction has ended. Then it has no
-// conflicts.
+// conflicts with later entries.
 func (t *Transaction) KeepsLock() bool { return t.keepsLock }
 
 // IsLarge reports whether the transaction has changed the schema, or has done more work than an ordinary script may.

@@ -49,7 +49,21 @@ type NewIDs struct {
 	Autoincrement bool
 	// Last precedes the first of them, and Count is their number.
 	Last, Count int64
+	// AreKeys reports that the id is an INTEGER PRIMARY KEY, and AreChecked that a CHECK constraint names it.
+	AreKeys, AreChecked bool
+
+	table *rowidTable
 }
+
+// AppearIn reports whether the ids are stored in one of the trees that Stmt.Traversed has returned.
+func (ids NewIDs) AppearIn(roots []int32) bool {
+	return slices.ContainsFunc(roots, func(root int32) bool {
+		return root == sqlite.AnyTree || slices.Contains(ids.table.roots, root)
+	})
+}
+
+// LastID returns what ids.Last would be now. The schema must not have changed.
+func (w *Writer) LastID(ids NewIDs) (int64, error) { return ids.table.lastID(w.Conn) }
 
 // WithIDs returns a statement that has the same effect as s, except that its ids follow the result of after, which must
 // be at least NewIDs.Last. It returns nil if s must keep automatic ids, or after returns false. stmt is s after its
@@ -69,7 +83,10 @@ func (w *Writer) WithIDs(
 	if err != nil || last > policy.RoomyRowID {
 		return nil, err
 	}
-	last, ok := after(NewIDs{in.table.name, in.table.autoincrement, last, int64(len(in.After))})
+	last, ok := after(NewIDs{
+		Table: in.table.name, Autoincrement: in.table.autoincrement, Last: last, Count: int64(len(in.After)),
+		AreKeys: in.table.hasKey, AreChecked: in.table.checksID, table: in.table,
+	})
 	if !ok || last > policy.RoomyRowID {
 		return nil, nil
 	}

@@ -22,6 +22,10 @@ type rowidTable struct {
 	singleRows bool
 	// hasUnique is set if the table has a unique index.
 	hasUnique bool
+	// hasKey is set if the rowid is an INTEGER PRIMARY KEY, and checksID if a CHECK constraint names it.
+	hasKey, checksID bool
+	// roots contains the root pages of the table, of its indexes and, with autoincrement, of sqlite_sequence.
+	roots []int32
 	// autoincrement is set if the table has a row in sqlite_sequence after its first insert.
 	autoincrement bool
 	// lastIDQuery returns the largest rowid and, with autoincrement, the value in sqlite_sequence.
@@ -64,7 +68,41 @@ func readRowidTable(w *Writer, name string) (*rowidTable, error) {
 	if t.autoincrement {
 		t.lastIDQuery += ", (SELECT seq FROM main.sqlite_sequence WHERE name = ?)"
 	}
+	t.checksID = t.hasCheckOfID(sql)
+	if err := t.readRoots(w); err != nil {
+		return nil, fmt.Errorf("reading the root pages of the table %q: %w", name, err)
+	}
 	return &t, nil
+}
+
+func (t *rowidTable) readRoots(w *Writer) error {
+	const roots = `SELECT rootpage, name = 'sqlite_sequence' FROM main.sqlite_schema
+		WHERE rootpage > 0 AND tbl_name COLLATE NOCASE IN (?1, 'sqlite_sequence')`
+	return w.Preparer.QueryDefinitions(roots, func(stmt *sqlite.Stmt) error {
+		if t.autoincrement || stmt.ColumnInt64(1) == 0 {
+			t.roots = append(t.roots, int32(stmt.ColumnInt64(0)))
+		}
+		return nil
+	}, t.name)
+}
+
+// hasCheckOfID reports whether a CHECK constraint in the definition of the table names the rowid.
+func (t *rowidTable) hasCheckOfID(sql string) bool {
+	var previous sqltext.Token
+	s, depth := sqltext.NewScanner(sql), 0 // of the parentheses of a constraint
+	for token := s.Next(); token.Kind != sqltext.End; previous, token = token, s.Next() {
+		name, _ := token.Name()
+		switch {
+		case depth == 0 && !previous.Is("check"):
+		case token.Text == "(":
+			depth++
+		case token.Text == ")":
+			depth--
+		case t.isID(name):
+			return true
+		}
+	}
+	return false
 }
 
 func (t *rowidTable) readColumns(w *Writer) error {
@@ -80,7 +118,7 @@ func (t *rowidTable) readColumns(w *Writer) error {
 			t.inserted = append(t.inserted, name)
 		}
 		if stmt.ColumnInt64(2) != 0 {
-			t.ids = slices.Insert(t.ids, 0, name)
+			t.ids, t.hasKey = slices.Insert(t.ids, 0, name), true
 		}
 		return nil
 	}, t.name)

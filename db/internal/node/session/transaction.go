@@ -119,7 +119,9 @@ func (s *Session) chooseKind(b *sqlpb.Begin) {
 	if s.isAdapted {
 		b.Immediate, b.Exclusive = false, false
 	}
-	b.Concurrent = b.Concurrent || settings.ConcurrentTransactions && !b.Immediate && !b.Exclusive
+	if settings.ConcurrentTransactions && !b.Concurrent && !b.Immediate && !b.Exclusive {
+		b.Concurrent, b.OrderIds = true, true // the program expects the ids of a file
+	}
 }
 
 // takeLock takes the write lock of the database for a read-write transaction, and begins it on the leader.
@@ -148,6 +150,7 @@ func (s *Session) beginAtLeader(ctx context.Context, b *sqlpb.Begin, leader raft
 		t, failed := s.store.Begin(ctx, term, s, store.BeginOptions{
 			Values: s.engine.DecodeSessionValues(b.SessionValues), Concurrent: b.Concurrent, Confirm: !b.WritesFirst,
 			Immediate: b.Immediate, LockTimeout: time.Duration(b.LockTimeoutMs) * time.Millisecond,
+			OrderIDs: b.OrderIds,
 		})
 		if failed != nil {
 			return 0, failed
@@ -159,7 +162,7 @@ func (s *Session) beginAtLeader(ctx context.Context, b *sqlpb.Begin, leader raft
 		return 0, failed
 	}
 	relayed := &sqlpb.Begin{Id: b.Id, Immediate: true, SessionValues: b.SessionValues, LockTimeoutMs: b.LockTimeoutMs,
-		Concurrent: b.Concurrent, Provisional: b.Provisional, WritesFirst: b.WritesFirst,
+		Concurrent: b.Concurrent, OrderIds: b.OrderIds, Provisional: b.Provisional, WritesFirst: b.WritesFirst,
 		Level: level, MinIndex: b.MinIndex}
 	call := relayCall{session: s, id: b.Id, frame: &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Begin{Begin: relayed}}}
 	if failed := call.run(ctx, leader); failed != nil {

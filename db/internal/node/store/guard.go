@@ -63,6 +63,8 @@ type claimant struct {
 	name func() string
 	// idleSince returns the time of the last request, unless one is running.
 	idleSince func() (time.Time, bool)
+	// ordersIDs is BeginOptions.OrderIDs. It never changes.
+	ordersIDs bool
 
 	history history
 	// claims contains all that it has made, including those that it has lost.
@@ -87,13 +89,35 @@ func (gs *guards) noteConflict(l txn.Label) {
 	}
 }
 
+// noteInsert records whether the text of a label has generated keys. If its first run has not, those that have taken
+// turns as a precaution continue.
+func (gs *guards) noteInsert(l txn.Label, generatesKeys bool) {
+	gs.mu.Lock()
+	defer gs.mu.Unlock()
+	h, g := gs.habits.byText[l.Text], gs.byRows[l.Rows]
+	if h == nil {
+		return
+	}
+	wasNeedless := !h.hasRun && !generatesKeys && !h.hasConflicted
+	h.hasRun, h.generatesKeys = true, h.generatesKeys || generatesKeys
+	if !wasNeedless || g == nil {
+		return
+	}
+	for _, x := range slices.Concat(g.held, g.queue) {
+		if x.habit == h {
+			x.own.reads, x.access.reads = nil, nil
+		}
+	}
+	g.admit()
+}
+
 // request makes the claim for a text of a transaction, if it needs one. If mustWait is set, the caller must call wait.
 func (gs *guards) request(c *claimant, l label, text string) (mustWait bool) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
 	h := gs.habits.of(l, text)
 	c.history.add(h)
-	own, guess, ok := h.needs()
+	own, guess, ok := h.needs(c.ordersIDs)
 	if !ok || c.hasEnded {
 		return false
 	}
@@ -113,7 +137,7 @@ func (gs *guards) requestSingle(c *claimant, l label, text string) (mustWait boo
 		return false
 	}
 	h := gs.habits.of(l, text)
-	own, _, _ := h.needs()
+	own, _, _ := h.needs(false)
 	own.reads = nil
 	return gs.add(&claim{c, g, h, own, own})
 }

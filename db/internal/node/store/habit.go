@@ -7,8 +7,9 @@ import "slices"
 // transactions would both pass that statement, and then wait for each other. A text that is not known yet claims all
 // its columns for both.
 //
-// An insert has a guard of its own, which stands for the next id of its table. Every insert changes that id. But only
-// one that gets no reserved id depends on it, which its first conflict shows.
+// An insert has a guard of its own, which stands for the next id of its table. Every insert changes that id. It depends
+// on it only if it gets no reserved id or its transaction sees the order of the ids, which its first conflict shows, or
+// if it generates keys that must follow the order of the commits. Until a text has run, it is assumed to generate keys.
 
 // habit is what the leader knows about a text. All fields are guarded by guards.mu.
 type habit struct {
@@ -19,13 +20,15 @@ type habit struct {
 	reused columns
 	// isKnown reports that a transaction with the text has ended, and hasConflicted that noteConflict was called.
 	isKnown, hasConflicted bool
+	// hasRun reports that noteInsert was called, and generatesKeys that one of the calls has said so.
+	hasRun, generatesKeys bool
 }
 
 // needs returns the access that a statement claims, and the columns that its transaction will probably reuse. ok is
-// false if it claims nothing.
-func (h *habit) needs() (a access, guess columns, ok bool) {
+// false if it claims nothing. ordersIDs is BeginOptions.OrderIDs.
+func (h *habit) needs(ordersIDs bool) (a access, guess columns, ok bool) {
 	switch {
-	case h.inserts && h.hasConflicted:
+	case h.inserts && (h.hasConflicted || ordersIDs && (h.generatesKeys || !h.hasRun)):
 		return access{allColumns, allColumns}, nil, true
 	case h.inserts:
 		return access{writes: allColumns}, nil, true

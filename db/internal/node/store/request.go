@@ -94,6 +94,9 @@ func (t *Tx) runTexts(ctx context.Context, request Request, labels []txn.Label, 
 				return fault.AtStatement(i, before, failed)
 			}
 		}
+		if label.Inserts && t.claimant.ordersIDs {
+			t.store.guards.noteInsert(label, txn.HasReservedKeys(t.body, label))
+		}
 	}
 	return nil
 }

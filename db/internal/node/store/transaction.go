@@ -31,6 +31,8 @@ type BeginOptions struct {
 	Values model.SessionValues
 	// Concurrent makes the transaction release the lock between its requests, if the execution version permits that.
 	Concurrent bool
+	// OrderIDs makes the keys that a concurrent transaction generates follow the order of the commits.
+	OrderIDs bool
 	// Confirm makes a quorum confirm the leader now, if possible outside of the lock. Otherwise the first result that needs this
 	// waits for it.
 	Confirm bool
@@ -73,7 +75,7 @@ func (st *Store) Begin(ctx context.Context, term raft.Term, owner Owner, o Begin
 				return nil, failed
 			}
 		}
-		t.claimant.name, t.claimant.idleSince = owner.ShownID, t.idleSince
+		t.claimant.name, t.claimant.idleSince, t.claimant.ordersIDs = owner.ShownID, t.idleSince, o.OrderIDs
 		t.guardWait = min(cmp.Or(o.LockTimeout, maxGuardWait), maxGuardWait)
 		end := st.BeginJob()
 		leave = func() {
@@ -133,6 +135,9 @@ func (t *Tx) begin(ctx context.Context, concurrent bool) *fault.Error {
 		body = st.engine.BeginConcurrent(t.values, first)
 	} else if body, err = st.engine.Begin(t.values, first); err != nil {
 		return st.beginError(err)
+	}
+	if t.claimant.ordersIDs {
+		txn.OrderIDs(body)
 	}
 	t.mu.Lock()
 	t.body, t.quiet = body, time.Now()

@@ -1,0 +1,104 @@
+package txn
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/rsqld/rsqld/db/internal/engine/writer"
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
+)
+
+// SQLite gives a new row the largest id of its table. A reserved id is not the largest if a later one is committed
+// first. Comparing results cannot reveal that, because each repetition uses the same id. So an insert that was
+// overtaken is a conflict if the order of its ids matters:
+//
+//   - A later read of the transaction traverses the table, one of its indexes, or sqlite_sequence. An earlier read has
+//     not seen the larger id, and its repetition proves that this makes no difference.
+//   - Any write of the transaction does so. What it stores is not compared.
+//   - OrderIDs was called, and the id is an INTEGER PRIMARY KEY.
+
+// errIDOrder ends a transaction whose reserved id would make it differ from SQLite.
+var errIDOrder = fmt.Errorf("%w: the largest id", ErrConflict)
+
+// idOrder contains what a transaction knows about the order of its reserved ids. It outlasts the read set: a
+// transaction that was overtaken can still see that after it has begun to keep the lock.
+type idOrder struct {
+	// followsCommits is set by OrderIDs.
+	followsCommits bool
+	inserts        []reservedInsert
+	// traversed contains the root pages that writes have traversed.
+	traversed []int32
+}
+
+// reservedInsert is a statement whose ids follow ids.Last.
+type reservedInsert struct {
+	statement *sqlpb.Statement
+	label     Label
+	ids       writer.NewIDs
+
+	orderMatters, isOvertaken bool
+}
+
+// OrderIDs makes the keys that a concurrent transaction generates follow the order of the commits, also for other
+// sessions. The caller calls it before the first statement.
+func OrderIDs(t *Transaction) { t.order.followsCommits = true }
+
+// HasReservedKeys reports whether a text has reserved ids to which OrderIDs applies.
+func HasReservedKeys(t *Transaction, l Label) bool {
+	return slices.ContainsFunc(t.order.inserts, func(in reservedInsert) bool { return in.label == l && in.ids.AreKeys })
+}
+
+// add remembers an insert before its first execution.
+func (o *idOrder) add(in reservedInsert) {
+	in.orderMatters = o.followsCommits && in.ids.AreKeys || in.ids.AppearIn(o.traversed)
+	o.inserts = append(o.inserts, in)
+}
+
+// checkTraversal follows the first execution of a statement, which may have compiled it again for its arguments. It
+// returns errIDOrder if the statement may have seen that the transaction was overtaken.
+func (t *Transaction) checkTraversal(stmt *sqlite.Stmt, writes bool) error {
+	o, precedesInserts := &t.order, writes && !t.keepsLock
+	if len(o.inserts) == 0 && !precedesInserts {
+		return nil
+	}
+	roots := stmt.Traversed()
+	for _, root := range roots {
+		if precedesInserts && !slices.Contains(o.traversed, root) {
+			o.traversed = append(o.traversed, root)
+		}
+	}
+	for i := range o.inserts {
+		in := &o.inserts[i]
+		in.orderMatters = in.orderMatters || in.ids.AppearIn(roots)
+		if err := t.checkOrder(in); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkLargestID precedes the repetition of a write. It returns errIDOrder if the write must have the largest id of
+// its table, and no longer has.
+func (t *Transaction) checkLargestID(w *writer.Writer, s *sqlpb.Statement) error {
+	i := slices.IndexFunc(t.order.inserts, func(in reservedInsert) bool { return in.statement == s })
+	if i < 0 {
+		return nil
+	}
+	in := &t.order.inserts[i]
+	last, err := w.LastID(in.ids)
+	if err != nil {
+		return err
+	}
+	in.isOvertaken = last > in.ids.Last
+	return t.checkOrder(in)
+}
+
+// checkOrder blames the insert for a conflict, so that its text takes turns from now on.
+func (t *Transaction) checkOrder(in *reservedInsert) error {
+	if !in.isOvertaken || !in.orderMatters {
+		return nil
+	}
+	t.readSet.conflicting = in.label
+	return fmt.Errorf("%w of the table %q", errIDOrder, in.ids.Table)
+}

@@ -1,0 +1,116 @@
+package txn_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
+)
+
+// runAll executes the statements of a text up to the first error.
+func (d *database) runAll(x *txn.Transaction, text string) error {
+	for text != "" {
+		r, rest, err := x.Run(d.t.Context(), txn.StepOptions{}, text, new(model.Arguments))
+		if err != nil {
+			return err
+		}
+		if r.Rows != nil {
+			d.check(r.Rows.Close())
+		}
+		text = rest
+	}
+	return nil
+}
+
+// A transaction that was overtaken has a conflict if it can see that, wherever the other commit falls.
+func TestOvertakenIDs(t *testing.T) {
+	const schema = `create table o(id integer primary key %s, name unique, kind); create index by_kind on o(kind);
+		create table line(o references o); create table hidden(a); create table own(id integer primary key autoincrement);
+		create view newest as select max(id) from o; create table fires(a); create virtual table words using fts5(a);
+		create trigger fired after insert on fires begin insert into other select * from newest; end`
+	const insert = "insert into o(name, kind) values('own', 1)"
+	for _, key := range []string{"", "autoincrement"} {
+		d := open(t, model.NewestVersion)
+		d.script(fmt.Sprintf(schema, key))
+		for _, test := range []struct {
+			first, then          string
+			ordersIDs, conflicts bool
+		}{
+			{insert, "select max(id) from o", false, true},
+			{insert, "select name from o order by id desc limit 1", false, true},
+			{insert, "select name from o order by -id limit 1", false, true},
+			{insert, "select max(id) from o where kind = 1", false, true},
+			{insert, "select group_concat(name) from o", false, true},
+			{insert, "select exists(select 1 from o where id > last_insert_rowid())", false, true},
+			{insert, "select 1 from o where kind = 1 or name = 'x'", false, true},
+			{insert, "select * from newest", false, true},
+			{insert, "select max(rowid) from words", false, true},
+			{insert, "insert into line values((select max(id) from o))", false, true},
+			{insert, "insert into fires values(1)", false, true},
+			{insert, "update o set kind = 2 where id = (select max(id) from o)", false, true},
+			{insert, "insert into own select seq from sqlite_sequence where name = 'o'", false, key != ""},
+			{"insert into other select max(id) + 1 from o;" + insert, "select 1", false, true},
+			{"insert into o(kind) values((select max(id) from o))", "select 1", false, true},
+			{insert, "create table fresh(a); select max(id) from o", false, true},
+			{insert, "select 1", true, true},
+			{"insert into hidden values(1)", "select max(rowid) from hidden", false, true},
+
+			{"insert into hidden values(1)", "select 1", true, false},
+			{"select 1 from o where kind = 7;" + insert, "select 1", false, false},
+			{insert, "select * from o where id = last_insert_rowid() order by id limit 1", false, false},
+			{insert, "select * from o where name = 'own'", false, false},
+			{insert, "select * from o where id in (1, 2, 3)", false, false},
+			{insert, "update o set kind = 2 where id = last_insert_rowid() returning *", false, false},
+			{insert, "select * from other", false, false},
+			{insert, "insert into words values('a')", false, false},
+			{insert + ", ('second', 1) returning id; insert into line values(null)", "select 1", false, false},
+		} {
+			for variant := range 4 {
+				before, after := test.first, test.then
+				if variant%2 == 1 && !strings.HasPrefix(after, "create") { // nothing overtakes it after that
+					before, after = before+";"+after, ""
+				}
+				d.script("delete from line; delete from o; delete from hidden; delete from sqlite_sequence")
+				x := d.begin(true, model.SessionValues{})
+				txn.SetRequest(x, txn.Request{Provisional: variant >= 2})
+				if test.ordersIDs {
+					txn.OrderIDs(x)
+				}
+				d.check(d.runAll(x, before))
+				d.script(`insert into o values(9, 'other', 1); insert into hidden(rowid) values(9);
+					insert into line(rowid) values(9)`)
+				err := d.runAll(x, after)
+				// A client does not get the row of another one even as a provisional result.
+				if err == nil && !(test.conflicts && strings.Contains(after, " from ")) {
+					_, err = x.Finish(t.Context())
+				}
+				if errors.Is(err, txn.ErrConflict) != test.conflicts || err != nil && !test.conflicts {
+					t.Errorf("%q, variant %d of %+v: got %v", key, variant, test, err)
+				}
+				x.Kill(errors.New("the test has ended"))
+			}
+		}
+	}
+}
+
+// Other inserts would skip a reserved id, and violate a constraint that SQLite's next id meets.
+func TestCheckedIDsAreNotReserved(t *testing.T) {
+	d := open(t, model.NewestVersion)
+	for columns, reserves := range map[string]bool{
+		"id integer primary key check(id = 1), a":            false,
+		`id integer primary key, a, CHECK ((a) or "ID" < 3)`: false,
+		"a check(rowid = 1)":                                 false,
+		"a check((a) > 0), id integer, primary key(id)":      true,
+	} {
+		d.script("drop table if exists one; create table one(" + columns + ")")
+		x := d.begin(true, model.SessionValues{})
+		d.check(d.runAll(x, "insert into one(a) values(1)"))
+		if got := d.Reservations(); (len(got) > 0) != reserves {
+			t.Errorf("%s: got the reservations %v", columns, got)
+		}
+		x.Kill(errors.New("the test has ended"))
+	}
+}

@@ -1,0 +1,43 @@
+package sqlite
+
+import "slices"
+
+// AnyTree stands for all tables and indexes in the result of Traversed.
+const AnyTree = 0
+
+// Traversed returns the root pages of the tables and indexes in which the statement or its triggers move from one row
+// to the next. Only then can the order of their rows matter: it does not to a lookup by a unique key, or to the check
+// of a foreign key. The result is AnyTree if the statement reads a virtual table or may move a root page, and with
+// Options.Basic.
+func (s *Stmt) Traversed() (roots []int32) {
+	codes := &s.c.lib.Opcodes
+	if s.handle == 0 || s.c.basic {
+		return []int32{AnyTree}
+	}
+	for program := range s.programs() {
+		// The preamble is stored last. It begins the transaction, and searches sqlite_sequence for AUTOINCREMENT.
+		for i := 1; i < len(program) && program[i].opcode != codes.Transaction; i++ {
+			switch program[i].opcode {
+			case codes.VOpen, codes.Destroy:
+				return []int32{AnyTree}
+			case codes.Next, codes.Prev:
+				root, isStored := codes.rootOf(program[:i], program[i].p1)
+				if isStored && program[i-1].opcode != codes.FkCounter {
+					roots = append(roots, root)
+				}
+			}
+		}
+	}
+	return roots
+}
+
+// rootOf returns the root page on which a program has last opened a cursor. An intermediate result has none.
+func (codes *Opcodes) rootOf(program []operation, cursor int32) (root int32, isStored bool) {
+	for _, o := range slices.Backward(program) {
+		opens := o.opcode == codes.OpenRead || o.opcode == codes.OpenWrite || o.opcode == codes.ReopenIdx
+		if opens && o.p1 == cursor {
+			return o.p2, true
+		}
+	}
+	return 0, false
+}
