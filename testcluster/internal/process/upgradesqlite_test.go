@@ -20,26 +20,20 @@ func TestUpgradeSQLite(t *testing.T) {
 	harness.Must(t, err)
 	released, err := release.Newest().Program()
 	harness.Must(t, err)
-	const module = "../../../db/previous"
+	module, err := filepath.Abs("../../../db/previous")
+	harness.Must(t, err)
 	defer func(current string) { Binary = current }(Binary)
-	Binary = buildUpdate(t, module, "program.go")
+	Binary = buildUpdate(t, module, "./internal/program")
 	t.Run("program", func(t *testing.T) { updateSQLite(t, released, Binary) })
 	t.Run("embedded", func(t *testing.T) {
-		updateSQLite(t, buildUpdate(t, source, "embedded.go"), buildUpdate(t, module, "embedded.go", "versions.go"))
+		before := buildUpdate(t, source, filepath.Join(module, "internal/embedded/main.go"))
+		updateSQLite(t, before, buildUpdate(t, module, "./internal/embedded"))
 	})
 }
 
-// buildUpdate builds files of testdata/update in a module.
-func buildUpdate(t *testing.T, module string, files ...string) string {
+func buildUpdate(t *testing.T, module, target string) string {
 	program := filepath.Join(t.TempDir(), "program")
-	args := []string{"build", "-mod=readonly", "-o", program}
-	for _, file := range files {
-		path, err := filepath.Abs(filepath.Join("testdata", "update", file))
-		harness.Must(t, err)
-		args = append(args, path)
-	}
-	_, err := release.Run(module, "go", args...)
-	harness.Must(t, err)
+	harness.Must(t, release.Build(module, target, program))
 	return program
 }
 

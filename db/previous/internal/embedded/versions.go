@@ -2,5 +2,5 @@ package main
 
 import "github.com/rsqld/rsqld/db/previous"
 
-// This is all that embedded.go needs for the update.
+// This is all that main.go needs for the update.
 func init() { config.Versions = previous.Versions() }

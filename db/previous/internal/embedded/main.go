@@ -1,4 +1,4 @@
-// This is an application with an embedded node. It has the flags with which the tests start rsqld.
+// Command embedded is an application with a node, for TestUpgradeSQLite. It has the flags with which tests start rsqld.
 package main
 
 import (

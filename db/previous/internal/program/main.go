@@ -1,4 +1,4 @@
-// This is the program of a release that has updated SQLite.
+// Command program is rsqld after an update of SQLite, for TestUpgradeSQLite.
 package main
 
 import (
