@@ -285,6 +285,7 @@ orms: build
 scenarios: build
 	@cd testcluster/clients/node && npm ci --silent --include=dev && npx tsc
 	@cd testcluster/clients/node && node --test-reporter=spec scenarios/main.mjs $(CLIENTS)
+	@cd testcluster/clients/node && ROUTE=proxy node --test-reporter=spec scenarios/main.mjs $(CLIENTS)
 
 ## Run the same with the Python clients (also needs Python with venv, and PyPI)
 scenarios-python:

@@ -58,6 +58,7 @@ spec:
     metadata:
       labels: {app: rsqld}
     spec:
+      # After SIGTERM, a node serves for three periods of its readiness probe, so it needs no preStop hook.
       terminationGracePeriodSeconds: 30
       securityContext:
         runAsNonRoot: true

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -300,13 +301,15 @@ func isAccident(err error) bool {
 
 // hash returns a hash of all that a program can see of a request, except log indexes. The results must be unread.
 func (e *journalEntry) hash(results *Results, err error) (sum [sha256.Size]byte) {
+	// The rows of EXPLAIN contain counters and addresses of one SQLite connection, and no data.
+	explains := e.request.single && sqltext.First(e.request.statements[0].Sql).Is("explain")
 	h := sha256.New()
 	if results != nil {
 		for _, frame := range results.queue {
 			for _, column := range frame.GetColumns().GetColumns() {
 				fmt.Fprintf(h, "column %q %q\n", column.Name, column.DeclaredType)
 			}
-			if rows := frame.GetRows(); rows != nil {
+			if rows := frame.GetRows(); rows != nil && !explains {
 				fmt.Fprintf(h, "rows %d %d\n", rows.Count, len(rows.Packed))
 				h.Write(rows.Packed)
 			}

@@ -40,6 +40,16 @@ func (c *Connector) OpenWaiting(ctx context.Context, busyTimeout time.Duration) 
 	return conn.open(ctx)
 }
 
+// TryWaiting returns a session like that of OpenWaiting, after one attempt to open it. It also returns the session
+// together with an error: its first request then connects. The caller must close it in any case.
+func (c *Connector) TryWaiting(ctx context.Context, busyTimeout time.Duration) (*Conn, error) {
+	conn := &Conn{connector: c}
+	_, err := conn.open(ctx)
+	conn.waits = true
+	conn.SetBusyTimeout(busyTimeout)
+	return conn, err
+}
+
 // lockTimeout returns how long a transaction waits for other writers.
 func (c *Conn) lockTimeout() time.Duration {
 	return cmp.Or(c.busyTimeout, c.connector.config.BusyTimeout)

@@ -113,6 +113,13 @@ func (c *Conn) Describe(ctx context.Context, text string) (Description, error) {
 		d.ReadOnly = control != sqltext.BeginImmediate // as sqlite3_stmt_readonly
 		return d, nil
 	}
+	if c.journal != nil {
+		err := c.journal.keep(ctx, func() (err error) {
+			d, err = c.Describe(ctx, text)
+			return err
+		})
+		return d, err
+	}
 	results, err := c.Control(ctx, "prepare", text)
 	if err != nil {
 		return d, err

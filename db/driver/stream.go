@@ -101,22 +101,28 @@ func (s *streams) close() {
 // SocketFile is the name of a node's Unix socket in its data directory.
 const SocketFile = "rsqld.sock"
 
-// dialWith returns a dialer that connects with a credential: through the Unix socket of the node in the directory data
-// if the address is that of the node, and otherwise over TLS on TCP. own is Config.OwnConnections.
-func dialWith(credential *identity.Credential, data string, own int) dialer {
-	d := client.NewDialer(credential, own)
+// dialWith returns a dialer that connects with a credential: through the Unix socket of the node in config.Data if the
+// address is that of the node, and otherwise over TLS on TCP.
+func dialWith(credential *identity.Credential, config Config) dialer {
+	d := client.NewDialer(credential, config.OwnConnections)
+	dial := func(ctx context.Context, address string) (Stream, error) {
+		s, err := d.Dial(ctx, address)
+		switch {
+		case err != nil:
+			return nil, err // s would be a non-nil interface that contains a nil pointer
+		case config.ReserveRows != nil:
+			return client.Meter(s, config.ReserveRows), nil
+		}
+		return s, nil
+	}
 	return func(ctx context.Context, address string) (Stream, error) {
-		if data != "" && isNodeIn(data, address) {
-			if s, err := d.Dial(ctx, "unix://"+filepath.Join(data, SocketFile)); err == nil {
+		if config.Data != "" && isNodeIn(config.Data, address) {
+			if s, err := dial(ctx, "unix://"+filepath.Join(config.Data, SocketFile)); err == nil {
 				return s, nil
 			}
 			// The node may have no socket, or not permit this user of the machine to use it.
 		}
-		s, err := d.Dial(ctx, address)
-		if err != nil {
-			return nil, err // s would be a non-nil interface that contains a nil pointer
-		}
-		return s, nil
+		return dial(ctx, address)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
@@ -49,6 +50,15 @@ type Node interface {
 	Watch() *watch.Hub
 }
 
+// backend is the part of a Node that executes SQL. A proxy has nothing else.
+type backend interface {
+	Address() string
+	ClientConnector(remote net.Addr, config driver.Config) (*driver.Connector, error)
+	HoldMemory(ctx context.Context, client string, bytes int) error
+	FreeMemory(client string, bytes int)
+	Ready(ctx context.Context, lag time.Duration) error
+}
+
 // Options are the options of an API. All are optional.
 type Options struct {
 	// ReadyLag is the maximum age of the data of a node that is ready.
@@ -68,14 +78,17 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// API is an [http.Handler] for one node. The caller closes it before the node.
+// API is an [http.Handler] for one node, or for a proxy. The caller closes it before the node.
 type API struct {
 	libsql    http.Handler
-	node      Node
+	backend   backend
+	node      Node // nil in a proxy
 	options   Options
 	log       *slog.Logger
 	sessions  sessions
 	readiness readiness
+	pollers   pollers
+	stopping  atomic.Bool
 	members   members
 	likeHosts sync.Map // the names of the databases about which checkUnselected has warned
 	mux       *http.ServeMux
@@ -94,7 +107,7 @@ func New(node Node, o Options) (*API, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	a := &API{node: node, options: o, log: o.Logger, mux: http.NewServeMux()}
+	a := &API{backend: node, node: node, options: o, log: o.Logger, mux: http.NewServeMux()}
 	a.sessions.node, a.members.node = node, node
 	a.routes()
 	var err error
@@ -105,11 +118,7 @@ func New(node Node, o Options) (*API, error) {
 // routes registers all handlers. requireUser protects all paths with data. Those whose data do not come from the session of the
 // user, and so may concern all databases, need forCluster.
 func (a *API) routes() {
-	for _, method := range []string{"GET ", "OPTIONS "} { // HAProxy checks with OPTIONS by default
-		a.mux.HandleFunc(method+"/healthz", a.health)
-		a.mux.HandleFunc(method+"/health", a.health) // the path of sqld
-		a.mux.Handle(method+"/readyz", ignoreSelection(http.HandlerFunc(a.ready)))
-	}
+	a.healthRoutes()
 	a.mux.Handle("GET /metrics", a.forCluster(identity.RoleRead, metricsHandler(a.node), bodies{}))
 	a.mux.Handle("GET /v1/statements", a.requireUser(a.activity("statements"), bodies{}))
 	a.mux.Handle("GET /v1/plans", a.requireUser(a.activity("plans"), bodies{}))
@@ -130,26 +139,38 @@ func (a *API) routes() {
 	a.rqliteRoutes()
 }
 
+func (a *API) healthRoutes() {
+	for _, method := range []string{"GET ", "OPTIONS "} { // HAProxy checks with OPTIONS by default
+		a.mux.HandleFunc(method+"/healthz", a.health)
+		a.mux.HandleFunc(method+"/health", a.health) // the path of sqld
+		a.mux.Handle(method+"/readyz", ignoreSelection(http.HandlerFunc(a.ready)))
+	}
+}
+
 // jsonBody describes the bodies of the protocols. Some clients send JSON without a type, or as text/plain, which is the default of
 // the function fetch.
 var jsonBody = bodies{types: []string{"application/json", "text/plain", ""}, max: MaxBodyBytes}
 
-// libsqlRoutes registers the protocol of libSQL clients.
+// streamRoutes registers the paths at which libSQL clients execute SQL. It adds the sessions to the options.
+func (a *API) streamRoutes(o hrana.Options) {
+	o.Session, o.User, o.Database, o.Hold, o.Logger = a.session, userOf, databaseOf, holdAnswer, a.log
+	a.libsql = hrana.New(o)
+	for _, path := range []string{"/v1/execute", "/v1/batch", "/v2/pipeline", "/v3/pipeline", "/v3/cursor"} {
+		a.mux.Handle("POST "+path, hrana.KeepIndex(a.requireUser(a.libsql, jsonBody)))
+	}
+	for _, version := range []string{"/v1", "/v2", "/v3"} {
+		a.mux.Handle("GET "+version, a.libsql)
+	}
+}
+
+// libsqlRoutes registers the protocol of libSQL clients at a node.
 func (a *API) libsqlRoutes() {
-	options := hrana.Options{
-		Session: a.session, User: userOf, Database: databaseOf, Hold: holdAnswer, Node: uint64(a.node.ID()), Peer: a.member, Logger: a.log}
+	options := hrana.Options{Node: uint64(a.node.ID()), Peer: a.member}
 	if node, refreshes := a.node.(interface{ RefreshDatabases(context.Context) }); refreshes {
 		options.Refresh = node.RefreshDatabases
 	}
-	protocol := hrana.New(options)
-	a.libsql = protocol
-	for _, path := range []string{"POST /v1/execute", "POST /v1/batch", "POST /v2/pipeline", "POST /v3/pipeline", "POST /v3/cursor",
-		"POST /v1/session"} {
-		a.mux.Handle(path, hrana.KeepIndex(a.requireUser(protocol, jsonBody)))
-	}
-	a.mux.Handle("GET /v1", protocol)
-	a.mux.Handle("GET /v2", protocol)
-	a.mux.Handle("GET /v3", protocol)
+	a.streamRoutes(options)
+	a.mux.Handle("POST /v1/session", hrana.KeepIndex(a.requireUser(a.libsql, jsonBody)))
 	a.mux.Handle("POST /v1/namespaces/{name}/create", a.forCluster(identity.RoleAdmin, a.changeDatabase("create", createArguments), optionsBody))
 	a.mux.Handle("POST /v1/namespaces/{from}/fork/{name}", a.forCluster(identity.RoleAdmin, a.changeDatabase("create", createArguments), optionsBody))
 	a.mux.Handle("DELETE /v1/namespaces/{name}", a.forCluster(identity.RoleAdmin, a.changeDatabase("drop", dropArguments), optionsBody))
@@ -171,10 +192,12 @@ func (a *API) rqliteRoutes() {
 }
 
 // ServeHTTP implements [http.Handler].
-func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) { a.handler.ServeHTTP(w, r) }
-
-// Drain refuses new transactions that span requests, and waits until the open ones or ctx have ended. It precedes Server.Close.
-func (a *API) Drain(ctx context.Context) { hrana.Drain(ctx, a.libsql) }
+func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if a.stopping.Load() { // the client's next connection leads to another node
+		w.Header().Set("Connection", "close")
+	}
+	a.handler.ServeHTTP(w, r)
+}
 
 // Close ends all idle sessions. Later requests that need a session fail.
 func (a *API) Close() error {
@@ -206,6 +229,9 @@ const codePermission = 3
 
 // loginError returns the error of a session that could not be opened.
 func loginError(err error) error {
+	if _, hasStatus := errors.AsType[*statusError](err); hasStatus {
+		return err
+	}
 	failed, is := errors.AsType[*driver.Error](err)
 	if !is {
 		return refuse(http.StatusServiceUnavailable, "UNAVAILABLE", "%v", err)

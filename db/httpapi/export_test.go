@@ -34,3 +34,9 @@ func (a *API) IdleSessions() (sessions, clients int) {
 	defer a.sessions.mu.Unlock()
 	return a.sessions.idle.Len(), len(a.sessions.clients)
 }
+
+// Simulate replaces the network of a proxy.
+func (a *API) Simulate(connector func(driver.Config) *driver.Connector, checks http.RoundTripper) {
+	a.sessions.proxy.newConnector = func(c driver.Config) (*driver.Connector, error) { return connector(c), nil }
+	a.sessions.proxy.checks = checks
+}

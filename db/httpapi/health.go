@@ -24,16 +24,27 @@ func (a *API) health(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "
 // ready reports whether the node can serve clients. Only users of the whole cluster learn the reason if it cannot, because it may
 // concern any database.
 func (a *API) ready(w http.ResponseWriter, r *http.Request) {
+	if a.stopping.Load() {
+		status := http.StatusServiceUnavailable
+		if r.URL.Query().Get("stopping") == "404" { // for HAProxy, which then lets running requests end
+			status = http.StatusNotFound
+		}
+		http.Error(w, "stopping", status)
+		return
+	}
 	err := a.readiness.check(func() error {
 		// The result is shared, so it must not depend on the client of this request.
-		return a.node.Ready(context.WithoutCancel(r.Context()), a.options.ReadyLag)
+		return a.backend.Ready(context.WithoutCancel(r.Context()), a.options.ReadyLag)
 	})
 	if err == nil {
+		a.pollers.note(r)
 		fmt.Fprintln(w, "ready")
 		return
 	}
 	reason := "not ready"
-	if r.Header.Get("Authorization") != "" {
+	if a.node == nil { // a proxy knows nothing about databases
+		reason = err.Error()
+	} else if r.Header.Get("Authorization") != "" {
 		user, denied := a.account(r)
 		if denied != nil {
 			writeError(w, denied)

@@ -22,7 +22,7 @@ const (
 
 // memory is the memory of a request for its body and for an answer that is complete before it is sent.
 type memory struct {
-	node         Node
+	node         backend
 	client       string
 	body, answer int           // bytes that are taken
 	working      *atomic.Int64 // see sessions

@@ -76,7 +76,7 @@ func (a *API) isOwnHost(host string) bool {
 	if isIP(host) || host == "localhost" {
 		return true
 	}
-	own, _, _ := net.SplitHostPort(a.node.Address())
+	own, _, _ := net.SplitHostPort(a.backend.Address())
 	return host != "" && (strings.EqualFold(host, own) ||
 		slices.ContainsFunc(a.options.Hosts, func(name string) bool { return strings.EqualFold(host, name) }))
 }

@@ -90,7 +90,7 @@ func (a *API) databaseInHost(r *http.Request) string {
 	host := hostName(r.Host)
 	label, rest, _ := strings.Cut(host, ".")
 	inDomain := slices.ContainsFunc(a.options.DatabaseDomains, func(domain string) bool { return hostName(domain) == rest })
-	if !inDomain || isIP(host) || host == hostName(a.node.Address()) {
+	if !inDomain || isIP(host) || host == hostName(a.backend.Address()) {
 		return ""
 	}
 	return label

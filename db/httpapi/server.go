@@ -29,6 +29,7 @@ type ServerConfig struct {
 	// CertificateFile and KeyFile contain the certificate for HTTPS in PEM format. They are read again when they change.
 	CertificateFile, KeyFile string
 	// Certificate returns the node's certificate. Other members always receive it, and clients if there are no files.
+	// A proxy has none.
 	Certificate func() *tls.Certificate
 	// Host is the name in the self-signed certificate for clients that cannot use the node's, such as browsers.
 	Host string
@@ -70,7 +71,7 @@ func Serve(socket net.Listener, handler http.Handler, config ServerConfig) (*Ser
 			switch {
 			case files != nil && hello.ServerName != memberName:
 				return files.current(), nil
-			case slices.Contains(hello.SignatureSchemes, tls.Ed25519):
+			case config.Certificate != nil && slices.Contains(hello.SignatureSchemes, tls.Ed25519):
 				return config.Certificate(), nil
 			}
 			return forBrowsers()

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"encoding/hex"
@@ -32,7 +33,9 @@ var errClosed = refuse(http.StatusServiceUnavailable, "UNAVAILABLE", "this node 
 // sessions contains the idle sessions of all clients. Requests of the same user from the same address for the same database
 // share them. The node ends a session when its user loses a right, and checks the rights again for each statement.
 type sessions struct {
-	node Node
+	node backend
+	// proxy is node, if that is a proxy.
+	proxy *proxy
 	// working is the number of requests that have memory and do not wait for more.
 	working atomic.Int64
 
@@ -176,7 +179,11 @@ func (s *sessions) open(r *http.Request) (*openedSession, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &openedSession{database: conn.Database(), conn: conn, release: release,
+	name := conn.Database()
+	if s.proxy != nil { // only a node knows the database of a bound user, and a stream must keep its name in an outage
+		name = cmp.Or(database, driver.DefaultDatabase)
+	}
+	return &openedSession{database: name, conn: conn, release: release,
 		memory: memory{node: s.node, working: &s.working, client: hex.EncodeToString(key.token[:])}}, nil
 }
 
@@ -186,7 +193,7 @@ func (s *sessions) acquire(ctx context.Context, key clientKey, token identity.Us
 		return nil, nil, err
 	}
 	if conn == nil {
-		if conn, err = c.connector.Open(ctx); err != nil {
+		if conn, err = s.connect(ctx, c.connector); err != nil {
 			s.leave(c, nil)
 			return nil, nil, loginError(err)
 		}
@@ -207,6 +214,13 @@ func (s *sessions) acquire(ctx context.Context, key clientKey, token identity.Us
 			s.leave(c, conn)
 		})
 	}, nil
+}
+
+func (s *sessions) connect(ctx context.Context, connector *driver.Connector) (*driver.Conn, error) {
+	if s.proxy != nil {
+		return s.proxy.open(ctx, connector)
+	}
+	return connector.Open(ctx)
 }
 
 // reset prepares a session for the next request. It returns false if the session cannot be used again.

@@ -12,8 +12,8 @@ func TestAddressArgument(t *testing.T) {
 	others := map[string]string{"promote": "n2", "demote": "n2", "remove": "n2", "replace": "n1 n2", "cancel": "1", "set": "a=127.0.0.1:4005",
 		"backup": "at-12:30", "restore": "--yes file", "user": "list", "database": "list", "ca": "rotate"}
 	for _, c := range commands() {
-		if flags, _ := c.flags(); flags.Lookup("addr") == nil || c.name == "archive" || c.name == "login" { // they need more before they connect
-			continue
+		if flags, _ := c.flags(); !isClient(flags) || c.name == "archive" || c.name == "login" {
+			continue // they need more before they connect
 		}
 		for _, address := range []string{"localhost:4002", "127.0.0.1:4002,[::1]:4003", "rsqld://localhost/?level=strong"} {
 			for _, args := range []string{address + " " + others[c.name], others[c.name] + " " + address} {

@@ -92,7 +92,7 @@ func Main(e Environment) int {
 	if err != nil && isFile(name) {
 		c, args, err = demoCommand(), e.Args, nil // as the shell of SQLite, the program opens a database file
 	}
-	if c.name == "start" {
+	if c.name == "start" || c.name == "proxy" {
 		defer e.queueOutput()()
 	}
 	if err == nil {

@@ -44,7 +44,7 @@ type Environment struct {
 	logins      logins
 	packageData string
 
-	// output is Stderr of the command start, and otherwise nil. catchBrokenPipe is nil in tests.
+	// output is Stderr of start and proxy, and otherwise nil. catchBrokenPipe is nil in tests.
 	output          *db.LogWriter
 	catchBrokenPipe func()
 

@@ -98,7 +98,7 @@ func flagError(flags *pflag.FlagSet, err error) error {
 	var equivalents []equivalent
 	if flags.Name() == "start" {
 		equivalents = startEquivalents
-	} else if flags.Lookup("addr") != nil {
+	} else if isClient(flags) {
 		equivalents = clientEquivalents
 	}
 	if advice := adviceFor(unknown.GetSpecifiedName(), equivalents); advice != "" {

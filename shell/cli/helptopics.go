@@ -9,7 +9,9 @@ type commandGroup struct {
 func commandGroups() []commandGroup {
 	return []commandGroup{
 		{"Run a node", []command{startCommand(), initCommand(), demoCommand()}},
-		{"Use the data", []command{loginCommand(), logoutCommand(), sqlCommand(), databaseCommand(), userCommand()}},
+		{"Use the data", []command{
+			loginCommand(), logoutCommand(), sqlCommand(), databaseCommand(), userCommand(), proxyCommand(),
+		}},
 		{"Watch the cluster", []command{
 			statusCommand(), healthCommand(), incidentsCommand(),
 			clusterCommand("nodes", "", 0, "list the members of the cluster"),
@@ -47,6 +49,7 @@ var examples = map[string][]string{
 	"sql":        {`sql -c "select count(*) from item"`, "sql --database shop", "sql --all-databases -f migration.sql --journal migration.log"},
 	"database":   {"database create shop --max-size 1GiB", "database create trial --from shop", "database limit shop off", "database drop shop"},
 	"user":       {"user add shop --database shop", "user token shop --ttl 90d", "user revoke shop"},
+	"proxy":      {"proxy db1.example.net,db2.example.net,db3.example.net"},
 	"status":     {"status", "status --may-stop db2"},
 	"health":     {"health --ready db1.example.net:4001"},
 	"nodes":      {"nodes"},

@@ -137,10 +137,26 @@ func (s *servedNode) Close(ctx context.Context) error {
 	if s.server == nil {
 		return s.node.Close(ctx)
 	}
+	return errors.Join(closeHTTP(ctx, s.api, s.server), s.node.Close(ctx))
+}
+
+// withdraw serves until load balancers have noticed the stop, unless the node has failed.
+func (s *servedNode) withdraw() {
+	select {
+	case <-s.Done():
+	default:
+		if s.server != nil {
+			s.api.Withdraw(context.Background())
+		}
+	}
+}
+
+// closeHTTP completes the transactions and requests in progress, and closes a server.
+func closeHTTP(ctx context.Context, api *httpapi.API, server *httpapi.Server) error {
 	brief, cancel := context.WithTimeout(ctx, httpDrainTimeout)
 	defer cancel()
-	s.api.Drain(brief)
+	api.Drain(brief)
 	bounded, cancel := context.WithTimeout(ctx, httpCloseTimeout)
 	defer cancel()
-	return errors.Join(s.server.Close(bounded), s.api.Close(), s.node.Close(ctx))
+	return errors.Join(server.Close(bounded), api.Close())
 }

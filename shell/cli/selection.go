@@ -147,8 +147,8 @@ func (c choices) dsn() driver.Config {
 	return config
 }
 
-// isClient reports whether a command connects to a cluster.
-func isClient(flags *pflag.FlagSet) bool { return flags.Lookup("addr") != nil }
+// isClient reports whether a command connects to a cluster as a user.
+func isClient(flags *pflag.FlagSet) bool { return flags.Lookup("cred") != nil }
 
 // selectionOf returns that of the target whose flags a client command has.
 func selectionOf(flags *pflag.FlagSet) *selection {

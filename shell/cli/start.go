@@ -253,12 +253,15 @@ func (w withoutUsage) Error() string {
 func (w withoutUsage) Unwrap() error { return w.cause }
 
 // closeNode closes a node. A signal during that time ends the process immediately.
-func (e *Environment) closeNode(n node, signals <-chan os.Signal, log *slog.Logger) error {
+func (e *Environment) closeNode(n *servedNode, signals <-chan os.Signal, log *slog.Logger) error {
 	log.Info("stopping", "node", n.ID())
-	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
-	defer cancel()
 	closed := make(chan error, 1)
-	go func() { closed <- n.Close(ctx) }()
+	go func() {
+		n.withdraw()
+		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+		defer cancel()
+		closed <- n.Close(ctx)
+	}()
 	select {
 	case err := <-closed:
 		return err

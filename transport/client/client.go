@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"crypto/tls"
 
 	"github.com/rsqld/rsqld/transport/identity"
@@ -11,4 +12,9 @@ import (
 // Its connections resume the TLS sessions of earlier ones.
 func NewDialer(credential *identity.Credential, own int) *sqlconn.Dialer {
 	return sqlconn.NewDialer(credential, sqlconn.SessionOptions{Resumed: tls.NewLRUClientSessionCache(0)}, own)
+}
+
+// Meter returns a connection that calls reserve before it reads a large frame, and free before the next frame.
+func Meter(c *sqlconn.Conn, reserve func(ctx context.Context, bytes int) (free func(), err error)) *sqlconn.Metered {
+	return sqlconn.Meter(c, reserve)
 }

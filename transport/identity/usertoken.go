@@ -78,6 +78,18 @@ func ParseUserSecret(user, secret string) (UserToken, error) {
 	return token, nil
 }
 
+// Complete gives a token of ParseUserSecret the fingerprint of a cluster, which is the part before the secret in the
+// text of a token. It leaves other tokens as they are.
+func (t UserToken) Complete(fingerprint string) (UserToken, error) {
+	if t.fingerprint != [16]byte{} {
+		return t, nil
+	}
+	if problem := decodePart(t.fingerprint[:], fingerprint); problem != "" {
+		return UserToken{}, fmt.Errorf("the fingerprint %s: it is the last field but two of a token", problem)
+	}
+	return t, nil
+}
+
 // Secret returns the secret that the client sends to a node of the cluster.
 func (t UserToken) Secret() []byte { return t.secret[:] }
 

@@ -55,7 +55,7 @@ func TestClosedTransaction(t *testing.T) {
 
 // The package libsql closes its stream with COMMIT, and describes each statement. TypeORM needs the ROLLBACK after it.
 func TestRollbackAfterClosingCommit(t *testing.T) {
-	withServers(t, 1, func(t *testing.T, s *servers) {
+	withStreamIdle(t, 1, 10*time.Second, func(t *testing.T, s *servers) {
 		s.pipeline(t, 1, executeBody("create table p(id primary key)",
 			"create table t(a references p deferrable initially deferred)"))
 		for idle, want := range map[time.Duration]string{0: "FOREIGN KEY", time.Minute: wasLost} {

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/rsqld/rsqld/db/httpapi/hrana"
 )
 
 // A concurrent transaction at any node lets others write. Its conflict has SQLite's code, at a statement and at COMMIT.
@@ -80,7 +78,7 @@ func TestRequestsAfterFailedCommit(t *testing.T) {
 // Under always-concurrent, the transactions of transaction("write") and of the console overlap. Their results are
 // provisional, so ROLLBACK fails after their loss.
 func TestAlwaysConcurrent(t *testing.T) {
-	withServers(t, 2, func(t *testing.T, s *servers) {
+	withStreamIdle(t, 2, time.Minute, func(t *testing.T, s *servers) {
 		if _, err := s.cluster.Leader().Control("set", "sql.transactions.default=always-concurrent"); err != nil {
 			t.Fatal(err)
 		}
@@ -102,7 +100,7 @@ func TestAlwaysConcurrent(t *testing.T) {
 		s.expectRows(t, 1, 3)
 
 		lost := &lifelong{t: t, servers: s, node: 1, form: "execute", token: tokenOf(t, s.pipeline(t, 1, beginBody))}
-		time.Sleep(2 * hrana.DefaultStreamIdle)
+		time.Sleep(2 * time.Minute)
 		lost.send("rollback", wasLost)
 	})
 }

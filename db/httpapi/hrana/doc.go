@@ -22,9 +22,9 @@
 // log entry. Its results are the same as if the steps were executed singly.
 //
 // A stream token is valid for one request of the user who opened the stream, in its database. A stream without a request for
-// Options.StreamIdle ends, and its transaction is rolled back. Any node continues a stream whose transaction is lost,
-// and fails its statements until the client ends the transaction. A statement also fails if its request closes the
-// stream in the middle of a transaction.
+// Options.StreamIdle ends, unless it has a transaction (expiry.go). Any node continues a stream whose transaction is
+// lost, and fails its statements until the client ends the transaction. A statement also fails if its request closes
+// the stream in the middle of a transaction.
 //
 // An error means that its request or step has changed nothing, unless its code is OUTCOME_UNKNOWN or RESPONSE_TOO_LARGE.
 //
@@ -32,14 +32,15 @@
 //
 // A write with an Idempotency-Key is executed once, whichever nodes receive the request, for [driver.SessionLifetime].
 // A repeated COMMIT of a stream needs no key: its token identifies the commit, and every node finds its result.
+// proxy.go describes how a proxy differs.
 //
 // # Retries and abandoned requests
 //
 // The retry of a COMMIT gets OUTCOME_UNKNOWN if its request contains further statements, or commits by RELEASE. After a
 // successful retry, the stream continues with its pragmas.
 //
-// A lost transaction ends with ROLLBACK, with the failure of its COMMIT, or with a BEGIN after the first error. Its
-// stream keeps the pragmas, but neither stored SQL nor values such as last_insert_rowid().
+// A lost transaction ends with ROLLBACK, with the failure of its COMMIT or its last RELEASE, or with a BEGIN after the
+// first error. Its stream keeps the pragmas, but neither stored SQL nor values such as last_insert_rowid().
 //
 // If a client abandons a cursor that still has a write to execute, the stream ends. If only reads remain, the
 // transaction continues. The next request waits for the running statement, and gets STREAM_BUSY after 5 s.

@@ -126,8 +126,7 @@ func (r *run) single(ctx context.Context, i int) error {
 		return r.empty(i, i+1)
 	}
 	if r.stream.conn.Transaction() == driver.TxNone {
-		r.stream.nesting = sqltext.Nesting{}
-		r.stream.begun, r.stream.readOnly = sqltext.First(s.sql).Is("begin"), isReadOnlyBegin(s.sql)
+		r.stream.prepareTransaction(s.sql)
 	}
 	if r.key != "" && !r.stream.resumed && r.stream.nesting.Commits(s.sql) { // a repeated request would commit again
 		return r.fail(i, &failure{Code: codeInput, Message: "with an Idempotency-Key, a transaction that ends in the same request must be " +
@@ -150,6 +149,9 @@ func (r *run) statement(ctx context.Context, i int) error {
 		return r.fail(i, failureOf(err))
 	}
 	results, err := r.stream.conn.Execute(ctx, request)
+	if driver.IsOutage(err) && r.stream.setUpAlone(s.sql) {
+		return r.empty(i, i+1)
+	}
 	if err != nil {
 		return r.fail(i, failureOf(err))
 	}
@@ -176,6 +178,8 @@ func (r *run) commit(ctx context.Context, i int) error {
 		failed := failureOf(err)
 		switch ended := begun && conn.Transaction() == driver.TxNone; {
 		case r.stream.lost != nil && failed.Code != codeUnknown, ended && r.stream.resumed && failed.isLoss():
+			r.stream.loss = lossEnded
+		case ended && r.stream.hasPaused && failed.Code == codeBusy: // it has yielded to another writer
 			r.stream.loss = lossEnded
 		case ended:
 			r.setUndone(failed)

@@ -77,6 +77,8 @@ func failureOf(err error) *failure {
 	switch {
 	case errors.As(err, &own):
 		return own
+	case errors.Is(err, driver.ErrUnreachable) && errors.Is(err, driver.ErrDenied):
+		return &failure{Message: err.Error(), Code: classCodes[driver.ClassDenied]}
 	case errors.Is(err, driver.ErrUnreachable):
 		return &failure{Message: err.Error(), Code: "NO_QUORUM"}
 	case !errors.As(err, &failed):

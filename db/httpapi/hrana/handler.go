@@ -2,7 +2,6 @@ package hrana
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,12 +46,15 @@ type Options struct {
 	// Node is the id of this node.
 	Node uint64
 	// Peer returns the base URL of the HTTP server of another member and the transport for requests to it. The URL is nil if
-	// it is not known. The handler forwards requests to it, with the credentials of the client.
+	// it is not known. The handler forwards requests to it, with the credentials of the client. A proxy has no Peer.
 	Peer func(ctx context.Context, node uint64) (*url.URL, http.RoundTripper)
 	// StreamIdle is how long a stream waits for the next request. Then it ends, and its transaction is rolled back. The
-	// default is DefaultStreamIdle.
+	// default is DefaultStreamIdle, and up to an hour for a stream with a transaction.
 	StreamIdle time.Duration
-	Logger     *slog.Logger
+	// ProxyMemory is positive in a proxy, whose sessions repeat lost transactions and may have no node. It is the size
+	// in bytes of the stored texts of all streams, and also of the requests that they keep for a repetition.
+	ProxyMemory int
+	Logger      *slog.Logger
 }
 
 type handler struct {
@@ -65,14 +67,14 @@ type handler struct {
 // New returns a handler for the paths of the protocol. It answers 404 to all other paths. The server must authenticate
 // the users, check the type and the size of a body, and limit how long a client may take.
 func New(o Options) http.Handler {
-	o.StreamIdle = cmp.Or(o.StreamIdle, DefaultStreamIdle)
 	if o.Hold == nil {
 		o.Hold = func(*http.Request, int) error { return nil }
 	}
 	if o.Database == nil {
 		o.Database = func(*http.Request) string { return driver.DefaultDatabase }
 	}
-	h := &handler{Options: o, streams: newStreams(o.Node, o.StreamIdle), stored: storedSizes{bytes: make(map[string]int)}}
+	h := &handler{Options: o, streams: newStreams(o)}
+	h.stored.bytes, h.stored.limit = make(map[string]int), o.ProxyMemory
 	h.streams.expired = func(s *stream) { h.losePragmas(context.Background(), s) }
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /v1/execute", h.serveSingle)
@@ -207,7 +209,7 @@ func (h *handler) resume(
 		if s, failed = h.reopen(r, b.traits); failed != nil {
 			return nil, unknown(failed.message)
 		}
-		s.resumed, s.lost = true, &b.commit
+		s.resumed, s.lost, s.lone = true, &b.commit, h.streams.recall(userCommit{s.user, b.commit})
 		return s, nil
 	case failed.spent && o.mayChange(b.inTransaction(), b.traits.has(traitBegun)):
 		return nil, unknown(failed.message)
@@ -216,7 +218,7 @@ func (h *handler) resume(
 			return nil, failed
 		}
 		if s, failed = h.reopen(r, b.traits); failed == nil {
-			s.loss = lossUnreported
+			s.loss, s.lostSavepoint = lossUnreported, b.savepoint
 		}
 		return s, failed
 	case failed.spent:
@@ -304,7 +306,7 @@ func (h *handler) lost(r *http.Request, err error) {
 // forward sends a request to the node that has its stream, so that clients may send each request to any node. It
 // returns an error if there is no such node.
 func (h *handler) forward(w http.ResponseWriter, r *http.Request, node uint64, body []byte) *refusal {
-	if r.Header.Get(forwardHeader) != "" { // forwarded once is enough
+	if h.Peer == nil || r.Header.Get(forwardHeader) != "" { // forwarded once is enough
 		return gone()
 	}
 	target, transport := h.Peer(r.Context(), node)

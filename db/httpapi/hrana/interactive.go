@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/sqltext"
@@ -17,11 +16,6 @@ import (
 //
 // The line precedes the last one. It also follows the first one if the statement only reads, so that a client may drop the
 // rest. Only a transaction keeps a stream open. Without one, the client continues with the token in the field state.
-
-// interactiveIdle is how long the transaction of a person waits for the next statement. It does not extend how long the
-// transaction keeps the write lock while a writer waits. The client sends nothing meanwhile, because browsers delay and stop
-// the timers of hidden tabs.
-const interactiveIdle = time.Hour
 
 const (
 	codeLostTransaction = "TRANSACTION_LOST"

@@ -36,6 +36,7 @@ const (
 type expansion struct {
 	take            func(size int) error // Options.Hold
 	statements, sql int
+	body            int // bytes
 	held            int // bytes that are taken for decoded parts
 }
 
@@ -44,6 +45,7 @@ func (e *expansion) hold(size int) error { return e.take(e.held + size) }
 
 // admitBody takes the memory for decoding a body.
 func (e *expansion) admitBody(body []byte) *refusal {
+	e.body = len(body)
 	counts := shape.Of(body)
 	if counts.Commas > maxValues {
 		return tooLarge(fmt.Errorf("the body has too many values: it may have %d (limit http_values); send several requests", maxValues))
@@ -123,21 +125,35 @@ func tooLarge(err error) *refusal {
 
 // storedSizes contains the size of the stored texts of each user.
 type storedSizes struct {
-	mu    sync.Mutex // guards the field below
+	limit int // of total, or 0
+
+	mu    sync.Mutex // guards the fields below
 	bytes map[string]int
+	total int
 }
 
-// add changes the size of a user's texts, unless it would exceed maxStoredByUser.
+// add changes the size of a user's texts, unless it would exceed maxStoredByUser or the limit for all users.
 func (s *storedSizes) add(user string, bytes int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch size := s.bytes[user] + bytes; {
-	case size > maxStoredByUser:
+	case size > maxStoredByUser, s.limit > 0 && s.total+bytes > s.limit:
 		return false
 	case size == 0:
 		delete(s.bytes, user)
 	default:
 		s.bytes[user] = size
 	}
+	s.total += bytes
 	return true
+}
+
+// refusal returns the error of a text that add has refused.
+func (s *storedSizes) refusal() *failure {
+	exceeded := fmt.Sprintf("of this user exceed %d bytes (limit stored_sql)", maxStoredByUser)
+	if s.limit > 0 {
+		exceeded += fmt.Sprintf(", or those of all users %d (--memory of the proxy)", s.limit)
+	}
+	message := "the stored texts of all streams " + exceeded + ": remove some with close_sql"
+	return &failure{Code: codeInput, Message: message}
 }

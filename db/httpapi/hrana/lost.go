@@ -3,6 +3,7 @@ package hrana
 import (
 	"cmp"
 	"context"
+	"hash/crc32"
 
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
@@ -35,6 +36,28 @@ func (s *stream) inTransaction() bool {
 	return s.conn.Transaction() != driver.TxNone || s.undone || s.loss.pending()
 }
 
+// savepointHash stands for the name of a savepoint in a stream token, which has savepointBits for it.
+type savepointHash uint32
+
+func hashSavepoint(name string) savepointHash {
+	return savepointHash(1 + crc32.ChecksumIEEE([]byte(sqltext.FoldName(name)))%(1<<savepointBits-1))
+}
+
+// lastRelease returns the savepoint whose release would end the transaction. It is zero after BEGIN, and while an inner
+// savepoint has the same name.
+func (s *stream) lastRelease() savepointHash {
+	switch {
+	case s.loss.pending():
+		return s.lostSavepoint
+	case !s.begun && s.nesting.Commits("RELEASE "+sqltext.QuoteName(s.savepoint)):
+		return hashSavepoint(s.savepoint)
+	}
+	return 0
+}
+
+// awaitsRelease reports whether RELEASE can end a lost transaction. A state token has no room for its savepoint.
+func (s *stream) awaitsRelease() bool { return s.loss.pending() && s.lostSavepoint != 0 }
+
 // answerLost answers a step that belongs to a lost transaction. Other steps are left to the caller.
 func (r *run) answerLost(ctx context.Context, i int) (answered bool, err error) {
 	s, sql := r.stream, r.steps[i].sql
@@ -42,16 +65,24 @@ func (r *run) answerLost(ctx context.Context, i int) (answered bool, err error) 
 		return false, nil
 	}
 	control := sqltext.NoControl
+	var outermost sqltext.SavepointVerb
 	if checkSingle(sql) == nil {
 		control = sqltext.ParseControl(sql)
+		if p, _, is := sqltext.ParseSavepoint(sql); is && s.awaitsRelease() && hashSavepoint(p.Name) == s.lostSavepoint {
+			outermost = p.Verb
+		}
 	}
 	switch {
+	case outermost == sqltext.RollbackTo: // an error would keep the program from the RELEASE, which reports the loss
+		return true, r.empty(i, i+1)
+	case outermost == sqltext.SetSavepoint: // the next RELEASE may mean this one
+		s.loss, s.lostSavepoint = lossReported, 0
 	case control == sqltext.Rollback && s.loss == lossUnreported && s.hadProvisionalResults(ctx):
 		s.loss = noLoss // its success would confirm what the transaction has read
 	case control == sqltext.Rollback:
 		s.loss = noLoss
 		return true, r.empty(i, i+1)
-	case control == sqltext.Commit:
+	case control == sqltext.Commit, outermost == sqltext.ReleaseSavepoint:
 		s.loss = lossEnded
 	case s.loss == lossEnded && sqltext.IsSelect(sql): // some clients add one to each request
 		return false, nil

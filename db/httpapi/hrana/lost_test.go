@@ -92,7 +92,7 @@ func TestLostTransaction(t *testing.T) {
 
 // ROLLBACK ends a lost transaction, but does not confirm its provisional results.
 func TestLostProvisionalResults(t *testing.T) {
-	withServers(t, 1, func(t *testing.T, s *servers) {
+	withStreamIdle(t, 1, hrana.DefaultStreamIdle, func(t *testing.T, s *servers) {
 		s.pipeline(t, 1, executeBody("create table t(a)"))
 		c := &lifelong{t: t, servers: s, node: 1, form: "execute", token: tokenOf(t, s.pipeline(t, 1, beginBody))}
 		time.Sleep(2 * hrana.DefaultStreamIdle)
@@ -114,4 +114,41 @@ func TestCommitAfterLostLeader(t *testing.T) {
 		c.send("commit", `"message"`)
 		c.send("select count(*) from t", `"value":"0"`)
 	})
+}
+
+// The last RELEASE ends a lost transaction that SAVEPOINT has begun, and no other one does.
+func TestLostSavepoint(t *testing.T) {
+	const insert = "insert into t values('lost')"
+	for _, isKilled := range []bool{false, true} {
+		withStreamIdle(t, 3, time.Minute, func(t *testing.T, s *servers) {
+			s.pipeline(t, 1, executeBody("create table t(a)"))
+			if err := s.control(t.Context(), "set", "sql.transactions=concurrent"); err != nil {
+				t.Fatal(err)
+			}
+			var clients []*lifelong
+			for _, inner := range []string{"b", "a"} {
+				c := &lifelong{t: t, servers: s, node: 1, form: "execute"}
+				for _, sql := range []string{"savepoint a", "savepoint " + inner, insert} {
+					c.send(sql, "")
+				}
+				c.node, clients = 2, append(clients, c)
+			}
+			if isKilled {
+				s.http[0].Close()
+				s.cluster.Node(1).Kill()
+			}
+			time.Sleep(2 * time.Minute)
+			for i, steps := range [][][2]string{
+				{{"rollback to b", mustRollBack}, {"release b", mustRollBack}, {insert, mustRollBack},
+					{"rollback to A", ""}, {insert, mustRollBack}, {`release "a"`, wasLost}},
+				{{"rollback to a", mustRollBack}, {"release a", mustRollBack}, {insert, mustRollBack}, {"rollback", ""}},
+			} {
+				for _, step := range steps {
+					clients[i].send(step[0], step[1])
+				}
+				clients[i].send("insert into t values('later')", "")
+			}
+			s.expectRows(t, 2, len(clients))
+		})
+	}
 }

@@ -220,7 +220,9 @@ func (p *pipeline) describe(ctx context.Context, t text) *failure {
 	if failed != nil {
 		return failed
 	}
+	_, _, isSavepoint := sqltext.ParseSavepoint(sql)
 	switch control := sqltext.ParseControl(sql); {
+	case isSavepoint && p.stream.awaitsRelease():
 	case control == sqltext.Rollback, control.Begins(): // they end a lost transaction, also without a quorum
 	case p.stream.loss.pending():
 		p.stream.loss = lossReported

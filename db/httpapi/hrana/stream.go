@@ -56,7 +56,13 @@ type stream struct {
 	nesting sqltext.Nesting
 	// begun reports that BEGIN has begun the open transaction, and readOnly that it cannot write.
 	begun, readOnly bool
-	loss            loss
+	// savepoint is the name of the savepoint that has begun the open transaction, if one has.
+	savepoint string
+	loss      loss
+	// lostSavepoint is the savepoint whose release ends the lost transaction, or zero.
+	lostSavepoint savepointHash
+	// journal describes the open transaction in a proxy.
+	journal journal
 	// knowsLoss reports that the client itself has told of the loss.
 	knowsLoss bool
 	// level is that of the request.
@@ -71,6 +77,10 @@ type stream struct {
 	turn uint32
 	busy bool
 	idle *time.Timer
+	// hasPaused reports that the open transaction has outlasted the time after which other streams expire.
+	hasPaused bool
+	// showsCommit reports that a token has contained the id of a commit of the session.
+	showsCommit bool
 	// commit is that of the newest token.
 	commit driver.CommitID
 	// sending is closed when the request that has received the newest token ends. Then it is nil.
@@ -81,39 +91,69 @@ type stream struct {
 type loneCommit struct {
 	done bool
 	err  error
+	// token is the state token in the answer, if it had one.
+	token string
 }
 
 // hasState reports whether the next request of the client depends on this one.
 func (s *stream) hasState() bool {
-	return s.conn.Transaction() != driver.TxNone || len(s.sql) > 0 || s.undone
+	return s.conn.Transaction() != driver.TxNone || len(s.sql) > 0 || s.undone || s.awaitsRelease()
 }
 
-// close rolls back the transaction and returns the session. A session that had a token is not used again, because the
-// cluster keeps only the result of its last write, which may be a commit.
+// close rolls back the transaction and returns the session. A session whose commit was in a token is not used again,
+// because the cluster keeps only the result of its last write.
 func (s *stream) close() {
 	for id := range s.sql {
 		s.forget(id)
 	}
 	// Reset does not need the context of a request: it bounds its duration itself.
 	err := s.conn.Reset(context.Background())
-	s.release(err == nil && s.conn.Connected() && s.id == 0 && s.lost == nil)
+	s.release(err == nil && s.conn.Connected() && !s.showsCommit && s.lost == nil)
 }
 
 // commitOnce commits the transaction. For a repeated request it returns the result of the first attempt.
 func (s *stream) commitOnce(ctx context.Context) error {
 	switch {
 	case s.lost != nil:
-		err := s.conn.ResolveCommit(ctx, *s.lost)
-		if failed, is := errors.AsType[*driver.Error](err); is && (failed.Class == driver.ClassSession || failed.Class == driver.ClassProtocol) {
-			return &failure{Code: codeUnknown, Message: unknown("the cluster does not have the result of this commit any more").message}
-		}
-		return err
+		return s.resolveCommit(ctx)
 	case s.lone == nil:
 		return s.conn.Commit(ctx)
 	case !s.lone.done:
 		*s.lone = loneCommit{done: true, err: s.conn.Commit(ctx)}
 	}
 	return s.lone.err
+}
+
+// resolveCommit asks the cluster for the result of the commit of a stream that is gone.
+func (s *stream) resolveCommit(ctx context.Context) error {
+	hasSucceeded := s.lone != nil && s.lone.err == nil
+	if !isResolvable(*s.lost) {
+		if hasSucceeded {
+			return nil
+		}
+		return &failure{Code: codeUnknown, Message: unknown("the proxy does not have this stream any more").message}
+	}
+	err := s.conn.ResolveCommit(ctx, *s.lost)
+	switch failed, is := errors.AsType[*driver.Error](err); {
+	case !is:
+	case failed.Class == driver.ClassSession, failed.Class == driver.ClassProtocol:
+		const cause = "the cluster does not have the result of this commit any more"
+		return &failure{Code: codeUnknown, Message: unknown(cause).message}
+	case failed.Class == driver.ClassNoQuorum && failed.Retry == driver.RetryTransaction:
+		// The cluster knows only that its log lacks the commit.
+		if hasSucceeded {
+			return nil
+		}
+		failed.Message = "the transaction was not committed, or has written nothing: repeat the transaction"
+	}
+	return err
+}
+
+// prepareTransaction precedes each statement outside of a transaction, because it may begin one.
+func (s *stream) prepareTransaction(sql string) {
+	savepoint, _, _ := sqltext.ParseSavepoint(sql)
+	s.nesting, s.savepoint, s.hasPaused, s.journal.number = sqltext.Nesting{}, savepoint.Name, false, 0
+	s.begun, s.readOnly = sqltext.First(sql).Is("begin"), isReadOnlyBegin(sql)
 }
 
 func (s *stream) store(id int32, sql string) *failure {
@@ -123,8 +163,7 @@ func (s *stream) store(id int32, sql string) *failure {
 		return &failure{Message: fmt.Sprintf("the stored texts of this stream exceed %d bytes (limit stored_sql): remove some with close_sql", MaxStored), Code: codeInput}
 	}
 	if !s.all.add(s.user, size) {
-		return &failure{Code: codeInput, Message: fmt.Sprintf(
-			"the stored texts of all streams of this user exceed %d bytes (limit stored_sql): remove some with close_sql", maxStoredByUser)}
+		return s.all.refusal()
 	}
 	if s.sql == nil {
 		s.sql = make(map[int32]string)

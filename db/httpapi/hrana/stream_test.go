@@ -155,6 +155,22 @@ func TestRepeatedCommitForms(t *testing.T) {
 	}
 }
 
+// The commit of a transaction that has only read is in no log.
+func TestRepeatedCommitOfReads(t *testing.T) {
+	withServers(t, 2, func(t *testing.T, s *servers) {
+		for _, begin := range []string{"begin", "begin concurrent", "begin transaction readonly"} {
+			c := &lifelong{t: t, servers: s, node: 1, form: "execute"}
+			c.send(begin, "")
+			c.send("select * from sqlite_schema", "")
+			for _, node := range []int{1, 1, 2} {
+				s.pipeline(t, node, continued(c.token, "commit")).expect(t, http.StatusOK, `"results":[{"type":"ok"`)
+			}
+			time.Sleep(2 * hrana.DefaultStreamIdle)
+			c.send("commit", "has written nothing")
+		}
+	})
+}
+
 // A retry at any node continues the stream. When its state is gone, it keeps its pragmas.
 func TestStateAfterRepeatedCommit(t *testing.T) {
 	withStreamIdle(t, 3, time.Minute, func(t *testing.T, s *servers) {

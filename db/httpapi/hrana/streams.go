@@ -1,6 +1,7 @@
 package hrana
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -13,9 +14,13 @@ import (
 // streams contains the streams that wait for another request or execute one. Each has a token, which is valid for one
 // request.
 type streams struct {
-	node   uint64
-	idle   time.Duration // before a stream expires
-	signer *signer
+	node uint64
+	idle time.Duration // before a stream expires
+	// pauses reports that a stream with a transaction is paused instead.
+	pauses bool
+	// journals is nil at a node.
+	journals *journals
+	signer   *signer
 	// expired is called before an expired stream is closed.
 	expired func(*stream)
 
@@ -23,11 +28,13 @@ type streams struct {
 	last  uint64     // id of the newest stream
 	open  map[uint64]*stream
 	users map[string]int // number of open streams
+	// paused contains the open streams that yield to others, with the longest pause first.
+	paused []*stream
 	// ended contains the stream tokens with which expired streams would have continued, and order their ids, the oldest first.
 	ended map[uint64]uint32
 	order []uint64
-	// committed contains the state tokens with which lone commits were answered, for as long as a stream would wait.
-	committed map[userCommit]string
+	// committed contains the lone commits of closed streams, for as long as a stream would wait.
+	committed map[userCommit]loneCommit
 	// drained is nil until drain is called. It holds a signal when a stream has ended or a request on one has.
 	drained chan struct{}
 }
@@ -38,11 +45,16 @@ type userCommit struct {
 	id   driver.CommitID
 }
 
-func newStreams(node uint64, idle time.Duration) *streams {
-	return &streams{
-		node: node, idle: idle, expired: func(*stream) {}, signer: newSigner(), open: make(map[uint64]*stream),
-		users: make(map[string]int), ended: make(map[uint64]uint32), committed: make(map[userCommit]string),
+func newStreams(o Options) *streams {
+	l := &streams{
+		node: o.Node, idle: cmp.Or(o.StreamIdle, DefaultStreamIdle), pauses: o.StreamIdle == 0,
+		expired: func(*stream) {}, signer: newSigner(), open: make(map[uint64]*stream), users: make(map[string]int),
+		ended: make(map[uint64]uint32), committed: make(map[userCommit]loneCommit),
 	}
+	if o.ProxyMemory > 0 {
+		l.journals = &journals{limit: int64(o.ProxyMemory)}
+	}
+	return l
 }
 
 // admit refuses requests that may need an open stream if their user has too many. It precedes their execution, because a
@@ -50,19 +62,27 @@ func newStreams(node uint64, idle time.Duration) *streams {
 func (l *streams) admit(user string, o outline) *refusal {
 	l.mu.Lock()
 	full, isDraining := l.users[user] >= MaxStreams, l.drained != nil
+	isProxyFull := l.journals != nil && len(l.open) >= maxProxyStreams
 	l.mu.Unlock()
+	if isProxyFull && o.mayLeaveState() && !l.makeRoom(user) {
+		return &refusal{status: http.StatusTooManyRequests, code: "TOO_MANY_STREAMS", message: fmt.Sprintf(
+			"the proxy has its maximum of %d open streams: close streams that are no longer used", maxProxyStreams)}
+	}
 	if isDraining && o.mayLeaveState() {
 		return &refusal{status: http.StatusServiceUnavailable, code: "UNAVAILABLE", message: "this node is shutting down; connect to another"}
 	}
-	if full && o.mayLeaveState() {
+	if full && o.mayLeaveState() && !l.makeRoom(user) {
 		return &refusal{status: http.StatusTooManyRequests, code: "TOO_MANY_STREAMS", message: fmt.Sprintf(
 			"this user has %d open streams at this node, which is the maximum: close streams that are no longer used", MaxStreams)}
 	}
 	return nil
 }
 
-// drain refuses new streams, and waits until no stream has a transaction or ctx ends.
+// drain refuses new streams, and waits until no stream has a transaction or ctx ends. It closes paused streams,
+// which are probably abandoned.
 func (l *streams) drain(ctx context.Context) {
+	for l.expirePaused(func(*stream) bool { return true }) {
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.drained = make(chan struct{}, 1)
@@ -99,23 +119,28 @@ func (l *streams) wakeDrain() {
 func (l *streams) next(s *stream, settled bool) (token string, keeps bool) {
 	switch {
 	case s.lost != nil:
-		if token = l.tokenAfter(userCommit{s.user, *s.lost}); token == "" && s.continued {
+		if s.lone != nil {
+			token = s.lone.token
+		}
+		if token == "" && s.continued {
 			token = s.stateToken()
 		}
 		return token, false
 	case settled && !s.hasState():
 		token = s.stateToken()
 		if s.lone != nil {
-			l.keepToken(userCommit{s.user, s.commit}, token)
+			s.lone.token = token
 		}
 		return token, false
 	}
 	b := streamToken{node: l.node}
 	if settled {
-		b.traits = traitsOf(s)
+		b.traits, b.savepoint = traitsOf(s), s.lastRelease()
 	}
-	if settled && s.conn.Transaction() != driver.TxNone {
-		b.commit = s.conn.NextCommit()
+	if l.journals != nil {
+		b.commit = l.journals.extend(s, settled)
+	} else if settled && s.conn.Transaction() != driver.TxNone {
+		b.commit, s.showsCommit = s.conn.NextCommit(), true
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -131,11 +156,10 @@ func (l *streams) next(s *stream, settled bool) (token string, keeps bool) {
 	return l.signer.encode(b), true
 }
 
-// keepToken stores the token in the answer to a commit, so that a client which loses the answer keeps its pragmas.
-func (l *streams) keepToken(c userCommit, token string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.committed[c] = token
+// remember stores a commit for a client that loses the answer. The cluster knows neither the pragmas of the stream, nor
+// the commit of a transaction that has only read. The caller holds the mutex.
+func (l *streams) remember(c userCommit, result loneCommit) {
+	l.committed[c] = result
 	time.AfterFunc(l.idle, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -143,11 +167,14 @@ func (l *streams) keepToken(c userCommit, token string) {
 	})
 }
 
-// tokenAfter returns the token in the first answer to a commit, or "" if the state of its stream is gone.
-func (l *streams) tokenAfter(c userCommit) string {
+// recall returns a commit that remember has stored, or nil.
+func (l *streams) recall(c userCommit) *loneCommit {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.committed[c]
+	if result, isKnown := l.committed[c]; isKnown {
+		return &result
+	}
+	return nil
 }
 
 // head returns the beginning of the JSON object that contains the stream token, which may be empty.
@@ -161,10 +188,10 @@ func headOf(token string, idle time.Duration) []byte {
 	return fmt.Appendf(nil, `{"baton":%q,"base_url":null,"stream_ttl_ms":%d`, token, idle.Milliseconds())
 }
 
-// idleOf returns how long a stream waits for its next request.
+// idleOf returns how long a stream waits for its next request at least.
 func (l *streams) idleOf(s *stream) time.Duration {
 	if s.interactive {
-		return interactiveIdle
+		return transactionIdle
 	}
 	return l.idle
 }
@@ -218,7 +245,7 @@ func (l *streams) acquire(b streamToken, user, database string, onlyCommits bool
 		return nil, failed
 	}
 	s.busy, s.resumed = true, true
-	s.idle.Stop()
+	l.stopWaiting(s)
 	return s, nil
 }
 
@@ -242,7 +269,11 @@ func (l *streams) wait(s *stream) (lost func()) {
 	defer l.mu.Unlock()
 	turn := s.turn
 	lost = func() { l.expire(s, turn) }
-	s.busy, s.idle = false, time.AfterFunc(l.idleOf(s), lost)
+	timeout := lost
+	if l.pauses && !s.interactive && s.conn.Transaction() != driver.TxNone {
+		timeout = func() { l.pause(s, turn) }
+	}
+	s.busy, s.idle = false, time.AfterFunc(l.idleOf(s), timeout)
 	s.endSending()
 	l.wakeDrain()
 	return lost
@@ -256,32 +287,14 @@ func (s *stream) endSending() {
 	}
 }
 
-// expire closes a stream unless it has received another request.
-func (l *streams) expire(s *stream, turn uint32) {
-	l.mu.Lock()
-	expired := !s.busy && s.turn == turn && l.open[s.id] == s
-	if expired {
-		l.remove(s)
-		s.idle.Stop()
-		if l.order = append(l.order, s.id); len(l.order) > maxEnded {
-			delete(l.ended, l.order[0])
-			l.order = l.order[1:]
-		}
-		l.ended[s.id] = turn
-		s.suspectPragmas()
-	}
-	l.mu.Unlock()
-	if expired {
-		l.expired(s)
-		s.close()
-	}
-}
-
 // end closes a stream that executes a request.
 func (l *streams) end(s *stream) {
 	l.mu.Lock()
 	if s.id != 0 {
 		l.remove(s)
+	}
+	if s.lone != nil && s.lone.done && s.commit.Seq != 0 {
+		l.remember(userCommit{s.user, s.commit}, *s.lone)
 	}
 	l.mu.Unlock()
 	s.close()
@@ -291,6 +304,9 @@ func (l *streams) end(s *stream) {
 func (l *streams) remove(s *stream) {
 	s.endSending()
 	delete(l.open, s.id)
+	if l.journals != nil {
+		l.journals.free(&s.journal)
+	}
 	l.wakeDrain()
 	if l.users[s.user]--; l.users[s.user] == 0 {
 		delete(l.users, s.user)

@@ -16,7 +16,8 @@ import (
 //
 //	0–7    node that has the stream
 //	8–15   process: a random number that changes with each start of the node
-//	16–23  number of the stream
+//	16–18  hash of the savepoint whose release ends the open transaction, or zero
+//	19–23  number of the stream
 //	24–27  traits
 //	28–31  turn: the number of requests that the stream has had
 //	32–55  session and number of the commit that ends the open transaction; zero if none is known to be open
@@ -27,6 +28,7 @@ import (
 // stopped, any node can find the result of the commit. The cluster permits this only to the user of the session.
 type streamToken struct {
 	node, process, stream uint64
+	savepoint             savepointHash
 	traits                traits
 	turn                  uint32
 	commit                driver.CommitID
@@ -48,6 +50,9 @@ const (
 	tokenContent = 56 // without the id of a database
 	databaseSize = 8
 	macSize      = 16
+
+	savepointBits = 24
+	streamBits    = 64 - savepointBits
 )
 
 func (s *stream) stateToken() string {
@@ -97,7 +102,8 @@ func (s *signer) mac(content []byte) []byte {
 
 func (s *signer) encode(b streamToken) string {
 	content := make([]byte, 0, tokenContent+databaseSize+macSize)
-	for _, number := range []uint64{b.node, s.process, b.stream, uint64(b.traits)<<32 | uint64(b.turn)} {
+	stream := uint64(b.savepoint)<<streamBits | b.stream
+	for _, number := range []uint64{b.node, s.process, stream, uint64(b.traits)<<32 | uint64(b.turn)} {
 		content = binary.BigEndian.AppendUint64(content, number)
 	}
 	content = binary.BigEndian.AppendUint64(append(content, b.commit.Session[:]...), b.commit.Seq)
@@ -117,7 +123,8 @@ func (s *signer) decode(text string) (b streamToken, signed, ok bool) {
 	}
 	b.node = binary.BigEndian.Uint64(decoded)
 	b.process = binary.BigEndian.Uint64(decoded[8:])
-	b.stream = binary.BigEndian.Uint64(decoded[16:])
+	stream := binary.BigEndian.Uint64(decoded[16:])
+	b.savepoint, b.stream = savepointHash(stream>>streamBits), stream%(1<<streamBits)
 	b.traits = traits(binary.BigEndian.Uint32(decoded[24:]))
 	b.turn = binary.BigEndian.Uint32(decoded[28:])
 	b.commit = driver.CommitID{Session: [16]byte(decoded[32:]), Seq: binary.BigEndian.Uint64(decoded[48:])}

@@ -35,7 +35,11 @@ func (c *call) run(k kind) error {
 		return err
 	}
 	if c.level == "" {
-		if c.level, err = c.automaticLevel(); err != nil {
+		c.level, err = c.automaticLevel()
+		if isUnavailable(err) && !c.queue {
+			return (&execution{call: c, out: newResponse(c), failed: err}).end()
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -251,7 +255,7 @@ func (x *execution) end() error {
 	}
 	failed := ""
 	if x.failed != nil {
-		if !x.answered && !x.out.started && (isUnavailable(x.failed) || lacksDatabase(x.failed)) {
+		if !x.answered && !x.out.started && (isUnavailable(x.failed) && !x.IsProxy || lacksDatabase(x.failed)) {
 			return x.failed
 		}
 		x.setStatus(x.failed)

@@ -41,6 +41,8 @@ type Options struct {
 	// MaxStatements is the maximum number of elements in the array of a body. The default is the highest that a node permits.
 	MaxStatements int
 	Logger        *slog.Logger
+	// IsProxy makes an outage the error of a statement. A node answers 503, so that its client tries another one.
+	IsProxy bool
 	// TempDir is the directory for a file that is being restored or downloaded. The default is that of the system.
 	TempDir string
 }

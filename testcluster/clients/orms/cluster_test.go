@@ -70,6 +70,7 @@ type cluster struct {
 	program, dir string
 	nodes        []*node
 	databases    atomic.Int64
+	proxy        string // the URL of rsqld proxy, which replaces all balancers, or empty
 }
 
 func startCluster(t *testing.T) *cluster {
@@ -146,9 +147,21 @@ func (c *cluster) leader(t *testing.T) (leader *node) {
 	return leader
 }
 
+func (c *cluster) startProxy(t *testing.T) {
+	p := &node{address: freeAddress(t)}
+	p.process = exec.Command(c.program, "proxy", "--listen", p.address, c.nodes[0].address)
+	check(t, p.process.Start())
+	t.Cleanup(func() { p.kill(t) })
+	c.proxy = "http://" + p.address
+	until(t, func() error { return errorOf(http.Head(c.proxy + "/healthz")) })
+}
+
 // balance starts a load balancer that prefers a node, and returns its URL. Like the shipped configuration of HAProxy,
 // it tries another node only if it cannot connect.
 func (c *cluster) balance(t *testing.T, preferred *node) string {
+	if c.proxy != "" {
+		return c.proxy
+	}
 	dial := func(ctx context.Context, network, _ string) (conn net.Conn, err error) {
 		for _, n := range slices.Concat([]*node{preferred}, c.nodes) {
 			if conn, err = new(net.Dialer).DialContext(ctx, network, n.address); err == nil {

@@ -57,9 +57,19 @@ func (b bank) suffer(fault func()) func(adder) error {
 	}
 }
 
+// survive returns a step that causes a fault of the cluster which the program does not notice.
+func (b bank) survive(fault func()) func(adder) error {
+	return func(adder) error {
+		if !b.isFile() {
+			fault()
+		}
+		return nil
+	}
+}
+
 func undisturbed(adder) error { return nil }
 
-// streamTimeout is the time after which a node ends an idle stream of libSQL's protocol.
+// streamTimeout is the time after which a node ends an idle stream of libSQL that has no transaction.
 const streamTimeout = 10 * time.Second
 
 var transactions = []struct {
@@ -77,7 +87,7 @@ var transactions = []struct {
 			b.check(errorOf(b.other.Exec("UPDATE accounts SET balance = balance")))
 		}))
 		if b.hasStreams {
-			b.transfer(b.suffer(func() { time.Sleep(streamTimeout * 3 / 2) }))
+			b.transfer(b.survive(func() { time.Sleep(streamTimeout * 3 / 2) }))
 		}
 	}},
 	{name: "loses its node", killsNode: true, run: func(b bank) { b.transfer(b.suffer(b.loseNode)) }},
@@ -101,6 +111,18 @@ func TestTransactions(t *testing.T) {
 			})
 		}
 	}
+}
+
+// TestProxy proves that the transaction of a libSQL client survives the leader behind rsqld proxy.
+func TestProxy(t *testing.T) {
+	c := startCluster(t)
+	c.startProxy(t)
+	c.compare(t, func(s *site) {
+		b := openBank(s, libraries["libsql"])
+		b.transfer(func(add adder) error { return add(1, -1000) })
+		b.transfer(b.survive(b.loseNode))
+		migrateTeams(s, migrators["libsql"](s), "CASCADE")
+	})
 }
 
 // TestMigrations proves that the rebuild of a parent keeps its children, whatever their foreign key action is.

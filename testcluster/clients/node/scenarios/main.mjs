@@ -1,6 +1,7 @@
 // @ts-check
 // Runs the same scenarios with each client, on a cluster and on a file, and compares the rows. Arguments select
 // clients. Those for Python run only if they are named, with the interpreter PYTHON. docs/clients.md has the results.
+// With ROUTE=proxy, the clients use `rsqld proxy` instead of a load balancer.
 
 import assert from "node:assert/strict";
 import test from "node:test";
@@ -47,7 +48,8 @@ const known = {
 };
 
 const names = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(known).filter((n) => !known[n].python);
-const expiry = 12_000; // milliseconds after which an idle stream has ended
+const expiry = 12_000; // milliseconds after which a stream without a transaction has ended
+const proxied = process.env.ROUTE === "proxy";
 const cluster = new Cluster();
 /** @type {Client[]} */
 const started = [];
@@ -98,20 +100,21 @@ const isOpen = (c) => !known[c.name].batches && !known[c.name].autocommits;
 const reportOfLoss = (c, before) => (before === "COMMIT" && known[c.name].hidesCommit ? "done" : "failed");
 
 /**
- * interrupt causes a fault while all clients are in a transaction. On the file, the application abandons it instead.
+ * interrupt causes a fault while all clients are in a transaction. If the cluster loses it, the application abandons
+ * it on the file.
  * @template T @param {import("node:test").TestContext} t
- * @param {string} what @param {string} before @param {() => Promise<T>} fault
+ * @param {string} what @param {string} before @param {boolean} loses @param {() => Promise<T>} fault
  */
-async function interrupt(t, what, before, fault) {
+async function interrupt(t, what, before, loses, fault) {
   const transfer = { entry: ++entries, before };
   await Promise.all([...clients].map(async (c) => {
     await c.expect("paused", "file", "transfer", transfer);
-    await c.call("file", isOpen(c) ? "abandon" : "continue");
+    await c.call("file", loses && isOpen(c) ? "abandon" : "continue");
     await c.expect("paused", "cluster", "transfer", transfer);
   }));
   const result = await fault();
   await each(t, `a transaction ${what} before ${before}`, async (c) => {
-    await c.expect(isOpen(c) ? reportOfLoss(c, before) : "done", "cluster", "continue");
+    await c.expect(loses && isOpen(c) ? reportOfLoss(c, before) : "done", "cluster", "continue");
     await furtherWork(c);
   });
   return result;
@@ -123,6 +126,7 @@ test("clients", async (t) => {
     await cluster.stop();
   });
   await cluster.start();
+  if (proxied) await cluster.startProxy();
   for (const name of names) {
     assert.ok(known[name], `unknown client ${name}: use one of ${Object.keys(known)}`);
     const python = [process.env.PYTHON ?? "python3", "../python/application.py"];
@@ -155,14 +159,65 @@ test("clients", async (t) => {
   await each(t, "a migration also renames a column", (c) => migrate(c, 3));
 
   for (const before of ["a statement", "COMMIT"]) {
-    await interrupt(t, "expires", before, () => sleep(expiry));
-    for (const lost of ["node", "leader"]) {
+    await interrupt(t, "pauses", before, false, () => sleep(expiry));
+    await interrupt(t, "yields to another writer", before, true, async () => {
+      await sleep(expiry);
+      await Promise.all([...clients].map((c) => c.compare("UPDATE account SET balance = 0 WHERE id = 12")));
+    });
+    for (const lost of proxied ? ["leader"] : ["node", "leader"]) {
       await cluster.use(lost === "node");
-      const killed = await interrupt(t, `loses its ${lost}`, before, () => cluster.killLeader());
+      const killed = await interrupt(t, `loses its ${lost}`, before, !proxied, () => cluster.killLeader());
       await killed.start();
     }
   }
+  await (proxied ? outages(t) : cutRequests(t));
+});
 
+/**
+ * during lets each client work while faults happen. The file gets what the cluster has acknowledged.
+ * @param {import("node:test").TestContext} t @param {string} name @param {() => Promise<unknown>} faults
+ */
+async function during(t, name, faults, { mayFail = false } = {}) {
+  let isOver = false;
+  await Promise.all([faults().finally(() => { isOver = true; }), each(t, name, async (c) => {
+    for (let i = 0; !isOver; i++, await sleep(10)) {
+      const call = ["transfer", "log", "read"][i % 3], args = { entry: ++entries };
+      if (await c.call("cluster", call, args) === "failed") assert.ok(mayFail, `${call}: ${c.error}`);
+      else assert.notEqual(await c.call("file", call, args), "failed");
+    }
+    await furtherWork(c);
+  })]);
+}
+
+/** outages has the faults that only a proxy hides. @param {import("node:test").TestContext} t */
+async function outages(t) {
+  await during(t, "no call fails while leaders are killed", async () => {
+    for (let i = 0; i < 6; i++) {
+      await sleep(1000);
+      await (await cluster.killLeader()).start();
+    }
+  });
+  await during(t, "no call fails in a rolling restart", async () => {
+    for (const node of cluster.nodes) {
+      await sleep(1000);
+      await node.kill("SIGTERM");
+      await node.start();
+    }
+  });
+  // The outage begins within a transaction, but between its requests, so that no outcome is unknown.
+  const within = [...clients].filter(isOpen), transfer = { entry: ++entries, before: "a statement" };
+  await Promise.all(within.map((c) => c.expect("paused", "cluster", "transfer", transfer)));
+  await Promise.all(cluster.nodes.map((node) => node.kill()));
+  const minute = sleep(60_000);
+  await each(t, "a transaction loses all nodes", (c) => c.expect("failed", "cluster", "continue"), { among: within });
+  await during(t, "clients continue after a minute without any node", async () => {
+    await minute;
+    await Promise.all(cluster.nodes.map((node) => node.start()));
+  }, { mayFail: true });
+}
+
+/** cutRequests has the faults that only a balancer causes. @param {import("node:test").TestContext} t */
+async function cutRequests(t) {
   for (const request of ["a statement", "COMMIT", "a single write"]) {
     await cluster.use(true);
     const single = request === "a single write";
@@ -191,4 +246,4 @@ test("clients", async (t) => {
     assert.equal(cluster.cut, undefined, "no request was cut off");
     assert.equal(await Promise.race([c.call("cluster", "read"), sleep(3000, "hangs")]), "hangs");
   }, { concurrency: false, among: [...clients].filter((c) => known[c.name].renews) });
-});
+}

@@ -17,6 +17,12 @@ async function listen(server) {
   return `127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (server.address()).port}`;
 }
 
+async function freeAddress() {
+  const free = createServer(), address = await listen(free);
+  await once(free.close(), "close");
+  return address;
+}
+
 /** Node is a process of rsqld. */
 class Node {
   /** @type {import("node:child_process").ChildProcess | undefined} */
@@ -30,15 +36,20 @@ class Node {
 
   /** @param {string[]} args */
   async start(...args) {
-    const log = openSync(`${this.data}.log`, "a");
     // Other load on the machine must cause no election.
-    args.push("--data", this.data, "--listen", this.address, "--election-timeout=2s");
-    this.process = spawn(program, args, { stdio: ["ignore", log, log] });
+    await this.run(...args, "--data", this.data, "--election-timeout=2s");
+  }
+
+  /** @param {string[]} args */
+  async run(...args) {
+    const log = openSync(`${this.data}.log`, "a");
+    this.process = spawn(program, [...args, "--listen", this.address], { stdio: ["ignore", log, log] });
     await this.until("is ready", async () => (await fetch(`http://${this.address}/readyz`)).ok);
   }
 
-  async kill() {
-    if (this.process?.kill("SIGKILL")) await once(this.process, "exit");
+  /** @param {NodeJS.Signals} signal */
+  async kill(signal = "SIGKILL") {
+    if (this.process?.kill(signal)) await once(this.process, "exit");
   }
 
   /** @param {string} what @param {() => Promise<unknown>} holds */
@@ -51,7 +62,7 @@ class Node {
   }
 }
 
-/** Cluster is three nodes behind a balancer that sends all requests to one of them. */
+/** Cluster is three nodes behind a balancer that sends all requests to one of them, or behind `rsqld proxy`. */
 export class Cluster {
   dir = mkdtempSync(join(tmpdir(), "rsqld-clients-"));
   url = "";
@@ -63,6 +74,8 @@ export class Cluster {
    */
   cut;
   #admin = "";
+  /** @type {Node | undefined} */
+  #proxy;
   #balancer = createServer({ keepAliveTimeout: 0 }, async (incoming, outgoing) => {
     const { method, headers, url } = incoming, body = await text(incoming);
     if (this.cut?.test(body)) {
@@ -78,8 +91,7 @@ export class Cluster {
   async start() {
     this.url = `http://${await listen(this.#balancer)}`;
     for (const name of ["n1", "n2", "n3"]) {
-      const free = createServer(), node = new Node(join(this.dir, name), await listen(free));
-      await once(free.close(), "close");
+      const node = new Node(join(this.dir, name), await freeAddress());
       if (this.nodes.push(node) === 1) {
         await node.start();
         this.#admin = this.#run("user", "add", "operator", "--role", "admin");
@@ -88,7 +100,15 @@ export class Cluster {
     await this.nodes[0].until("has three voters", async () => (await this.#voters()).length === 3);
   }
 
+  /** startProxy replaces the balancer. The proxy must find the other nodes itself. */
+  async startProxy() {
+    this.#proxy = new Node(join(this.dir, "proxy"), await freeAddress());
+    await this.#proxy.run("proxy", this.nodes[0].address, `--fingerprint=${this.#admin.split("_").at(-3)}`);
+    this.url = `http://${this.#proxy.address}`;
+  }
+
   async stop() {
+    await this.#proxy?.kill();
     this.#balancer.close().closeAllConnections();
     await Promise.all(this.nodes.map((node) => node.kill()));
     rmSync(this.dir, { recursive: true });
@@ -125,7 +145,8 @@ export class Cluster {
 
   /** @returns {Promise<{addr: string, leader: boolean}[]>} */
   async #voters() {
-    const answer = await fetch(`${this.url}/nodes`, { headers: { Authorization: `Bearer ${this.#admin}` } });
+    const headers = { Authorization: `Bearer ${this.#admin}` };
+    const answer = await fetch(`http://${this.nodes[0].address}/nodes`, { headers });
     return Object.values(await answer.json()).filter((member) => member.voter);
   }
 

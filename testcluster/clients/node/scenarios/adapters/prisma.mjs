@@ -49,6 +49,9 @@ const statements = (db) => ({
   log: (id) => db.entry.create({ data: { id, account: 1 } }),
 });
 
+// By default, Prisma ends a transaction after 5 s, and waits 2 s for its beginning.
+const limits = { maxWait: 30_000, timeout: 30_000 };
+
 /** @type {import("../contract.mjs").Open} */
 export async function open({ url, authToken, path, dir }) {
   if (path) generate(dir);
@@ -65,7 +68,7 @@ export async function open({ url, authToken, path, dir }) {
   return {
     ...statements(db),
     accounts: () => db.account.findMany({ select: { balance: true }, orderBy: { id: "asc" } }),
-    transaction: (work) => db.$transaction((/** @type {unknown} */ tx) => work(statements(tx))),
+    transaction: (work) => db.$transaction((/** @type {unknown} */ tx) => work(statements(tx)), limits),
     async migrate(version) {
       const filters = { externalTables: [], externalEnums: [] };
       /** @param {number} v @returns {import("@prisma/schema-engine-wasm").DiffTarget} */
