@@ -72,6 +72,7 @@ func (c *Conn) begin(ctx context.Context, o TxOptions) error {
 	if c.tx.unsent {
 		return sqlError("cannot start a transaction within a transaction")
 	}
+	c.hasTransacted = c.hasTransacted || !o.ReadOnly
 	if err := c.awaitLevel(ctx, o.Level); err != nil {
 		return err
 	}

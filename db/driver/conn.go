@@ -75,6 +75,8 @@ type Conn struct {
 	minIndex uint64
 	// tx is the state of the open transaction.
 	tx txStatus
+	// hasTransacted reports that the session has begun a read-write transaction.
+	hasTransacted bool
 	// journal is that of the open transaction, or nil if it needs none.
 	journal *journal
 	// busyTimeout is the value of SetBusyTimeout.

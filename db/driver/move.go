@@ -99,9 +99,10 @@ func (c *Conn) moveToVoter(ctx context.Context) bool {
 	})
 }
 
-// followLeader moves the session to the leader if the target is TargetLeader and another node leads, unless that is avoided.
+// followLeader moves the session to the leader if it belongs there, unless the leader is avoided.
 func (c *Conn) followLeader(ctx context.Context) {
-	if c.connector.config.Target != TargetLeader {
+	config := &c.connector.config
+	if config.Target != TargetLeader && !(c.hasTransacted && config.transactsAtLeader()) {
 		return
 	}
 	if leader := c.connector.Leader(); leader != 0 && leader != c.node {

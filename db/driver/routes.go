@@ -33,6 +33,7 @@ var preferences = map[Target]balance.Preference{TargetAny: balance.Any, TargetLe
 
 func newRoutes(config Config) *routes {
 	policy := balance.Policy{Seeds: config.Addresses, Prefer: preferences[config.Target], Spread: config.Spread, SeedsOnly: config.NoDiscovery}
+	policy.SeeksLeader = config.transactsAtLeader()
 	table := balance.New(policy, rand.IntN(1<<16))
 	return &routes{spreads: table.Spreads(), table: table}
 }

@@ -49,6 +49,8 @@ func connect(t target) (cluster, error) {
 	config.TxLock = cmp.Or(driver.TxLock(t.txlock), config.TxLock)
 	if t.leader {
 		config.Target = driver.TargetLeader
+	} else if len(config.Addresses) == 1 { // it remains the user's choice when connector adds the other members
+		config.Target = cmp.Or(config.Target, driver.TargetAny)
 	}
 	config.WaitTimeout = waitTimeout
 	if config.Client = "rsqld"; config.Data == "" && config.Credential == "" {

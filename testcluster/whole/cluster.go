@@ -1,6 +1,7 @@
 package whole
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -359,6 +360,7 @@ func (c *Cluster) connector(tap *Tap, config driver.Config, nodes ...int) *drive
 	for _, n := range nodes {
 		config.Addresses = append(config.Addresses, c.Node(n).Address())
 	}
+	config.Target = cmp.Or(config.Target, driver.TargetAny) // followers must relay transactions too
 	config.Dial = c.Network.dialer(c.credential.Load, tap)
 	return c.newConnector(config)
 }

@@ -194,6 +194,10 @@ func (t *Table) isDue(p *place, now time.Time) bool {
 		return !now.Before(p.retry)
 	case p.doubted:
 		return true
+	case t.policy.SeeksLeader && p.seed && p.node == 0 && t.leader != 0:
+		if _, usable := t.Address(t.leader); !usable {
+			return true
+		}
 	}
 	return t.policy.Spread && (p.node == 0 || p.mute && now.Sub(p.heard) >= refreshInterval)
 }

@@ -24,6 +24,8 @@ type Policy struct {
 	Spread bool
 	// SeedsOnly ignores the addresses that members advertise.
 	SeedsOnly bool
+	// SeeksLeader probes the seeds that have never answered while no address is known to lead to the leader.
+	SeeksLeader bool
 }
 
 // Readiness is what a report says about the ability of a member to serve clients.

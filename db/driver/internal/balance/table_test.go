@@ -292,3 +292,15 @@ func TestConverges(t *testing.T) {
 		wantSessions(t, sessions, 2, 2, 2, 2, 2)
 	}
 }
+
+// The leader may be behind a seed that differs from the address which it advertises.
+func TestSeeksLeader(t *testing.T) {
+	for _, seeks := range []bool{false, true} {
+		table := New(Policy{Seeds: []string{"a:1", "b:1"}, SeedsOnly: true, SeeksLeader: seeks}, 0)
+		members := []Member{{ID: 1, Address: "x:1", Readiness: Ready}, {ID: 2, Address: "y:1", Readiness: Ready}}
+		table.Answered("a:1", Report{From: 1, Leader: 2, Members: members}, time.Time{})
+		if due := table.Due(time.Time{}); slices.Equal(due, []string{"b:1"}) != seeks {
+			t.Errorf("with SeeksLeader=%t, %v are due", seeks, due)
+		}
+	}
+}
