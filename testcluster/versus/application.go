@@ -18,7 +18,9 @@ type application struct {
 	conditions func(acknowledged map[string]int) []condition
 }
 
-var applications = map[string]application{"tpcc": tpcc, "gorm": gorm, "queue": queue}
+var applications = map[string]application{
+	"smallbank": smallBank, "read_write": readWrite, "tpcc": tpcc, "gorm": gorm, "queue": queue,
+}
 
 // A condition is a query with the number that it must return.
 type condition struct {

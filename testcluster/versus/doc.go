@@ -11,7 +11,7 @@
 // An operation that rsqld ends with a conflict is repeated, and counts once. Any other error ends the comparison, and
 // so does a table that does not hold exactly what was acknowledged.
 //
-// The applications tpcc, gorm and queue are mixes of transactions that contend for rows. Each has a table of its own
+// The applications, such as tpcc, are mixes of transactions that contend for rows. Each has a table of its own
 // with a line for each variant: PostgreSQL at READ COMMITTED and at SERIALIZABLE, rsqld with exclusive and with
 // concurrent transactions, and for tpcc a drop-in replacement whose database has the setting always-concurrent. Each
 // variant begins with a new database. Its failures are the transactions whose first attempt has failed since then, also

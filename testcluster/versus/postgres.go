@@ -54,7 +54,8 @@ func newPostgres(h *host, bin, dir string) (p *postgres, err error) {
 	if err := errors.Join(err, p.own(p.dir)); err != nil {
 		return nil, err
 	}
-	return p, p.run("initdb", "-D", filepath.Join(p.dir, "primary"), "-U", "postgres", "-A", "trust", "--no-sync")
+	return p, p.run("initdb", "-D", filepath.Join(p.dir, "primary"), "-U", "postgres", "-A", "trust", "--no-sync",
+		"--locale", "C", "--encoding", "UTF8") // it then compares texts by bytes, as SQLite does
 }
 
 func startPostgres(h *host, bin string) (*postgres, error) {

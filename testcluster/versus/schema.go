@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/rand"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -13,6 +14,8 @@ const (
 
 	buyers = 1000 // the first accounts
 	sales  = 50 * buyers
+
+	documents, documentBytes = 20, 1_000_000
 )
 
 // balances are the tables of TPC-B in which each transaction changes a balance.
@@ -25,13 +28,13 @@ func createTables(s system) error {
 	key := s.serialKey()
 	statements := []string{
 		"CREATE TABLE note(id " + key + ", owner BIGINT, body TEXT)",
-		"CREATE TABLE purchase(id " + key + ", account BIGINT, seen BIGINT)",
-		"CREATE TABLE item(id " + key + ", purchase BIGINT REFERENCES purchase(id), amount BIGINT)",
 		"CREATE TABLE history(teller BIGINT, branch BIGINT, account BIGINT, delta BIGINT, at TIMESTAMP)",
 		"CREATE TABLE sale(id INTEGER PRIMARY KEY, account INTEGER, teller INTEGER, day INTEGER, total BIGINT)",
 		fill("sale", sales, "i + 1, i %% %d + 1, i * 7 %% %d + 1, i * 31 %% 365, i", buyers, tellers),
 		"CREATE INDEX sale_account ON sale(account, day)",
+		"CREATE TABLE document(id INTEGER PRIMARY KEY, content BYTEA)",
 	}
+	statements = append(statements, ycsbTables()...)
 	for _, b := range balances {
 		statements = append(statements,
 			"CREATE TABLE "+b.table+"(id INTEGER PRIMARY KEY, balance BIGINT, filler TEXT)",
@@ -41,7 +44,13 @@ func createTables(s system) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(execute(db, statements), db.Close())
+	err = execute(db, statements)
+	content := make([]byte, documentBytes)
+	for id := 0; id < documents && err == nil; id++ {
+		rand.Read(content) // PostgreSQL would compress anything else
+		_, err = db.Exec("INSERT INTO document VALUES ($1, $2)", id, content)
+	}
+	return errors.Join(err, db.Close())
 }
 
 func execute(db *sql.DB, statements []string) error {

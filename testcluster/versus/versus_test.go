@@ -16,7 +16,6 @@ import (
 func TestChooseRows(t *testing.T) {
 	rows, err := chooseRows([]string{"tpcb", "read:3:2ms", "create:8:concurrent:1ms"})
 	want := []row{{"tpcb", 1, false, 0}, {"tpcb", 64, false, 0}, {"tpcb", 64, true, 0},
-		{"tpcb", 64, false, time.Millisecond}, {"tpcb", 64, true, time.Millisecond},
 		{"read", 3, false, 2 * time.Millisecond}, {"create", 8, true, time.Millisecond}}
 	if err != nil || !slices.Equal(rows, want) {
 		t.Errorf("got %v, %v, want %v", rows, err, want)
@@ -30,7 +29,7 @@ func TestChooseRows(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"":                      "the workloads are blend, bulk, checkout",
+		"":                      "the workloads are bulk, create, gorm",
 		"inserts:1":             "the workloads are",
 		"insert:":               "clients",
 		"insert:0":              "clients",

@@ -19,35 +19,15 @@ type workload struct {
 var workloads = map[string]workload{
 	"insert": {table: "note", rows: 1, do: insert},
 	"read":   {detail: " by key", do: read},
-	"blend": {detail: " of nine reads per insert", table: "note", do: func(db *sql.DB, r *rand.Rand) error {
-		if r.IntN(10) > 0 {
-			return read(db, r)
-		}
-		err := insert(db, r)
-		if err == nil {
-			blended.Add(1)
+	"ycsb_a": {do: ycsbA},
+	"ycsb_e": {table: "usertable", do: ycsbE},
+	"large": {detail: " value of 1 MB", do: func(db *sql.DB, r *rand.Rand) error {
+		var value []byte
+		err := db.QueryRow("SELECT content FROM document WHERE id = $1", r.IntN(documents)).Scan(&value)
+		if err == nil && len(value) != documentBytes {
+			return fmt.Errorf("a document has %d bytes", len(value))
 		}
 		return err
-	}},
-	// page reads 100 consecutive rows, as a list in an application does.
-	"page": {detail: " of 100 rows", do: func(db *sql.DB, r *rand.Rand) error {
-		rows, err := db.Query("SELECT id, balance, filler FROM account WHERE id >= $1 ORDER BY id LIMIT 100", 1+r.IntN(accounts-100))
-		if err != nil {
-			return err
-		}
-		defer rows.Close()
-		count := 0
-		for ; rows.Next(); count++ {
-			var id, balance int64
-			var filler string
-			if err := rows.Scan(&id, &balance, &filler); err != nil {
-				return err
-			}
-		}
-		if rows.Err() == nil && count != 100 {
-			return fmt.Errorf("a page has %d rows", count)
-		}
-		return rows.Err()
 	}},
 	// join reads a row with its two parents.
 	"join": {detail: " of three tables", do: func(db *sql.DB, r *rand.Rand) error {
@@ -79,19 +59,6 @@ var workloads = map[string]workload{
 		var id int64
 		return tx.QueryRow("INSERT INTO note(owner, body) VALUES ($1, $2) RETURNING id", r.IntN(accounts), "a short note").Scan(&id)
 	})},
-	// checkout reads a row, decides in the program, and stores a parent and a child.
-	"checkout": {table: "purchase", rows: 1, do: transaction(func(tx *sql.Tx, r *rand.Rand) error {
-		var balance, id int64
-		account := 1 + r.IntN(accounts)
-		if err := tx.QueryRow("SELECT balance FROM account WHERE id = $1", account).Scan(&balance); err != nil {
-			return err
-		}
-		if err := tx.QueryRow("INSERT INTO purchase(account, seen) VALUES ($1, $2) RETURNING id", account, balance).Scan(&id); err != nil {
-			return err
-		}
-		_, err := tx.Exec("INSERT INTO item(purchase, amount) VALUES ($1, $2)", id, 1+r.IntN(9))
-		return err
-	})},
 	// tpcb has the statements of the default script of pgbench.
 	"tpcb": {table: "history", rows: 1, do: transaction(func(tx *sql.Tx, r *rand.Rand) error {
 		account, teller, branch, delta := 1+r.IntN(accounts), 1+r.IntN(tellers), 1+r.IntN(branches), r.IntN(10001)-5000
@@ -113,7 +80,7 @@ var workloads = map[string]workload{
 	})},
 }
 
-// blended counts the acknowledged inserts of blend, which do not follow from the number of its operations.
+// blended counts the acknowledged inserts of ycsb_e, which do not follow from the number of its operations.
 var blended atomic.Int64
 
 func insert(db *sql.DB, r *rand.Rand) error {
