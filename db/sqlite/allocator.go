@@ -59,6 +59,8 @@ type thread struct {
 	// Some functions, such as json_pretty(), check LimitLength only when they have computed the whole value.
 	maxBlock int64
 	tooBig   bool
+	spares   [largestSpareClass + 1]spareList
+	pages    pageGroup
 }
 
 // threads contains the threads of all connections with an account. The index is the id modulo the length.
@@ -135,7 +137,7 @@ const leastMaxBlock = 128 << 20
 
 // charge charges a block to the account. If the account does not have enough memory, SQLite first frees pages of its
 // caches.
-func (t *thread) charge(tls *libc.TLS, bytes int64) bool {
+func (t *thread) charge(bytes int64) bool {
 	if bytes >= interruptedBlock && t.interrupted.Load() {
 		return false
 	}
@@ -146,20 +148,12 @@ func (t *thread) charge(tls *libc.TLS, bytes int64) bool {
 	t.largest = max(t.largest, bytes)
 	for !t.account.Take(bytes) {
 		used := t.account.Used()
-		if t.library.ReleaseMemory(tls, int32(max(bytes, largeBlock))) == 0 || t.account.Used() >= used {
+		if !t.library.ReleasePages(int32(max(bytes, largeBlock))) || t.account.Used() >= used {
 			t.refused = true
 			return false
 		}
 	}
 	return true
-}
-
-// ReleasePages frees about so many bytes of the least recently used pages in the caches of all connections. It reports whether
-// there were any. A connection must have been opened with the library.
-func (l *Library) ReleasePages(bytes int32) bool {
-	tls := libc.NewTLS()
-	defer tls.Close()
-	return l.ReleaseMemory(tls, bytes) > 0
 }
 
 // headerOf returns the header of a block: the size in the lower half, where SQLite reads it, and the number of the account
@@ -181,7 +175,10 @@ const pageMask = 4096 - 1
 // mallocBlock is xMalloc.
 func mallocBlock(tls *libc.TLS, n int32) uintptr {
 	t := threadOf(tls)
-	if t != nil && !t.charge(tls, occupied(n)) {
+	if p := t.takeSpare(n); p != 0 {
+		return p
+	}
+	if t != nil && !t.charge(occupied(n)) {
 		return 0
 	}
 	p := newBlock(tls, n)
@@ -199,7 +196,11 @@ func mallocBlock(tls *libc.TLS, n int32) uintptr {
 // newBlock returns a block without an account, or 0.
 func newBlock(tls *libc.TLS, n int32) uintptr {
 	if n < largeBlock {
-		base := libc.Xmalloc(tls, libc.Tsize_t(n)+smallHeader)
+		size := int64(n) + smallHeader
+		if size <= 1<<largestSpareClass { // it may be reused for any size of its class
+			size = occupied(n)
+		}
+		base := libc.Xmalloc(tls, libc.Tsize_t(size))
 		if base == 0 {
 			return 0
 		}
@@ -232,6 +233,13 @@ func largeSize(n int32) uintptr {
 
 // freeBlock is xFree.
 func freeBlock(tls *libc.TLS, p uintptr) {
+	if !threadOf(tls).keepSpare(p) {
+		returnBlock(tls, p)
+	}
+}
+
+// returnBlock returns a block to its account and to the system.
+func returnBlock(tls *libc.TLS, p uintptr) {
 	header := *headerOf(p)
 	discharge(header)
 	if header&mappedBit == 0 {
@@ -248,7 +256,13 @@ func reallocBlock(tls *libc.TLS, p uintptr, n int32) uintptr {
 	if old&mappedBit != 0 && n >= size && largeSize(n) == largeSize(size) {
 		return extendBlock(tls, p, n)
 	}
-	if size >= largeBlock || n >= largeBlock {
+	t := threadOf(tls)
+	spares, _ := t.sparesOf(n)
+	if spares != nil && old>>32 == t.number && occupied(n) == occupied(size) {
+		*headerOf(p) = t.number<<32 | uint64(n)
+		return p
+	}
+	if size >= largeBlock || n >= largeBlock || spares != nil {
 		moved := mallocBlock(tls, n)
 		if moved != 0 {
 			copy(view(moved, int(n)), view(p, int(min(size, n))))
@@ -256,8 +270,7 @@ func reallocBlock(tls *libc.TLS, p uintptr, n int32) uintptr {
 		}
 		return moved
 	}
-	t := threadOf(tls)
-	if t != nil && !t.charge(tls, occupied(n)) {
+	if t != nil && !t.charge(occupied(n)) {
 		return 0
 	}
 	base := libc.Xrealloc(tls, p-smallHeader, libc.Tsize_t(n)+smallHeader)
@@ -281,7 +294,7 @@ func reallocBlock(tls *libc.TLS, p uintptr, n int32) uintptr {
 func extendBlock(tls *libc.TLS, p uintptr, n int32) uintptr {
 	t, header := threadOf(tls), mappedBit|uint64(n)
 	if t != nil {
-		if !t.charge(tls, occupied(n)) {
+		if !t.charge(occupied(n)) {
 			return 0
 		}
 		header |= t.number << 32

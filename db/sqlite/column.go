@@ -36,6 +36,21 @@ func (s *Stmt) value(i int) *lib.TMem {
 	return at[lib.TMem](row + uintptr(i)*unsafe.Sizeof(lib.TMem{}))
 }
 
+// RowBytes returns the size of the texts and blobs that the current row has in memory.
+func (s *Stmt) RowBytes() (size int) {
+	first := s.value(0)
+	if first == nil {
+		return 0
+	}
+	values := unsafe.Slice(first, *s.c.lib.NResultColumns.of(s.handle))
+	for i := range values {
+		if flags := values[i].Fflags; flags&(lib.MEM_Str|lib.MEM_Blob) != 0 && flags&lib.MEM_Null == 0 {
+			size += int(values[i].Fn)
+		}
+	}
+	return size
+}
+
 // ColumnType returns the storage class of the value.
 func (s *Stmt) ColumnType(i int) Type {
 	if v := s.value(i); v != nil {

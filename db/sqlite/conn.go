@@ -119,6 +119,11 @@ func (c *Conn) open(path string, o Options) error {
 	if c.mem = alloc(c.tls, blockSize); c.mem == 0 {
 		return errNoMemory
 	}
+	if o.ReadOnly && c.thread != nil && !c.basic {
+		if err := c.thread.createGroup(c.tls); err != nil {
+			return err
+		}
+	}
 	v, err := c.lib.registerVFS(c.tls, path, o)
 	if err != nil {
 		return err
@@ -308,6 +313,10 @@ func (c *Conn) Close() error {
 	}
 	release(c.tls, c.mem)
 	c.mem = 0
+	if c.thread != nil {
+		c.thread.freeGroup(c.tls)
+		c.thread.freeSpares(c.tls)
+	}
 	c.tls.Close()
 	endThread(c.thread)
 	openConns.Delete(c.tls)

@@ -39,8 +39,9 @@
 // # Other users of the library
 //
 // The program may open its own databases with modernc.org/sqlite at any time. They keep their time zone, functions, VFS and
-// limits, and their memory is charged to no account. Only the allocator and the local time exist once for the whole process.
-// This package replaces both by functions that recognize its own connections, see package internal/hook.
+// limits, and their memory is charged to no account. Only the allocator, the page cache and the local time exist once
+// for the whole process. This package replaces them by functions that recognize its own connections, see package
+// internal/hook.
 //
 // # Files
 //

@@ -98,7 +98,9 @@ func (t *Table) isExtended() bool { return t.Opcodes != Opcodes{} }
 func (l *Library) initialize() error {
 	tls := libc.NewTLS()
 	defer tls.Close()
-	l.hooks.Set(hook.Functions{Malloc: mallocBlock, Free: freeBlock, Realloc: reallocBlock, Localtime: localtime})
+	l.hooks.Set(hook.Functions{
+		Malloc: mallocBlock, Free: freeBlock, Realloc: reallocBlock, Localtime: localtime, CreateCache: l.createCache,
+	})
 	if rc := l.Initialize(tls); rc != lib.SQLITE_OK {
 		return fmt.Errorf("initializing sqlite: result code %d", rc)
 	}

@@ -36,6 +36,7 @@ var newest = Table{
 		reflect.TypeFor[lib.Tsqlite3_index_info](), reflect.TypeFor[lib.Tsqlite3_value](),
 		reflect.TypeFor[lib.Tsqlite3_vtab](), reflect.TypeFor[lib.Tsqlite3_vtab_cursor](),
 		reflect.TypeFor[systemFile](),
+		reflect.TypeFor[lib.TPGroup](), reflect.TypeFor[lib.TPCache1](), reflect.TypeFor[lib.TPgHdr1](),
 	},
 	Constants: []int{
 		lib.SQLITE_SUBTYPE, lib.SQLITE_RESULT_SUBTYPE,
@@ -98,6 +99,8 @@ var newest = Table{
 
 		BindValue:   lib.Xsqlite3_bind_value,
 		Expired:     lib.Xsqlite3_expired,
+		MutexAlloc:  lib.Xsqlite3_mutex_alloc,
+		MutexFree:   lib.Xsqlite3_mutex_free,
 		StmtExplain: lib.Xsqlite3_stmt_explain,
 		StrICmp:     lib.Xsqlite3_stricmp,
 		TraceV2:     lib.Xsqlite3_trace_v2,

@@ -177,6 +177,8 @@ type Extended struct {
 
 	BindValue   func(tls *libc.TLS, stmt uintptr, i int32, value uintptr) int32
 	Expired     func(tls *libc.TLS, stmt uintptr) int32
+	MutexAlloc  func(tls *libc.TLS, kind int32) uintptr
+	MutexFree   func(tls *libc.TLS, mutex uintptr)
 	StmtExplain func(tls *libc.TLS, stmt uintptr, mode int32) int32
 	StrICmp     func(tls *libc.TLS, a, b uintptr) int32
 	TraceV2     func(tls *libc.TLS, db uintptr, events uint32, callback, arg uintptr) int32

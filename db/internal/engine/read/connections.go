@@ -18,7 +18,13 @@ type connections struct {
 	source *Source
 	role   policy.Role
 
+	// file is held for reading while a connection is opened. renew, disconnect and close wait for that, because
+	// afterwards the file may be removed, or opened with another SQLite. It is locked before mu.
+	file sync.RWMutex
+
 	mu sync.Mutex // guards the fields below
+	// opening is the number of connections that are being opened.
+	opening int
 	// idle contains open connections that are not in use, the most recently used one last.
 	idle []*reader
 	// busy contains the connections in use.
@@ -76,26 +82,43 @@ func (r *reader) progress() (stop bool) { return r.query != nil && r.query.tick(
 
 // take returns an idle connection or a new one, which the caller must put back. If none may be used now, it returns the
 // channel to wait for instead.
-func (c *connections) take() (_ *reader, blocked <-chan struct{}, err error) {
+func (c *connections) take() (found *reader, blocked <-chan struct{}, err error) {
 	c.source.Used()
 	c.mu.Lock()
+	found, blocked, err = c.takeIdle()
+	c.mu.Unlock()
+	if found != nil || blocked != nil || err != nil {
+		return found, blocked, err
+	}
+	c.file.RLock()
+	defer c.file.RUnlock()
+	c.mu.Lock()
 	defer c.mu.Unlock()
-	var found *reader
-	switch last := len(c.idle) - 1; {
+	found, blocked, err = c.takeIdle()
+	if found != nil || blocked != nil || err != nil {
+		return found, blocked, err
+	}
+	defer c.checkNoReads()
+	found, err = c.open()
+	if err != nil {
+		return nil, nil, err
+	}
+	c.idle = append(c.idle, found)
+	return c.takeIdle()
+}
+
+// takeIdle returns nothing if a connection may be used and none is idle. The caller must hold c.mu.
+func (c *connections) takeIdle() (found *reader, blocked <-chan struct{}, err error) {
+	last := len(c.idle) - 1
+	switch {
 	case c.closed:
 		return nil, nil, model.ErrClosed
 	case c.resumed != nil:
 		return nil, c.resumed, nil
-	case c.blocked != nil:
+	case c.blocked != nil || last < 0:
 		return nil, c.blocked, nil
-	case last >= 0:
-		found, c.idle = c.idle[last], c.idle[:last]
-	default:
-		found, err = c.open()
-		if err != nil {
-			return nil, nil, err
-		}
 	}
+	found, c.idle = c.idle[last], c.idle[:last]
 	c.began++
 	found.began = c.began
 	c.busy[found] = true
@@ -103,13 +126,19 @@ func (c *connections) take() (_ *reader, blocked <-chan struct{}, err error) {
 	return found, nil, nil
 }
 
-// open opens a connection. The caller must hold c.mu, so that renew and disconnect wait for it: afterwards the file
-// may be removed, or opened with another SQLite.
+// open opens a connection. The caller must hold c.file, and c.mu, which open releases meanwhile.
 func (c *connections) open() (*reader, error) {
+	age := c.age
+	c.opening++
+	c.mu.Unlock()
+	defer func() {
+		c.mu.Lock()
+		c.opening--
+	}()
 	if err := c.source.Refusal(); err != nil { // the read may have waited for the removal of the rows
 		return nil, err
 	}
-	r := &reader{age: c.age, generation: c.source.Generation(), temp: &TempSpace{source: c.source}}
+	r := &reader{age: age, generation: c.source.Generation(), temp: &TempSpace{source: c.source}}
 	conn, err := c.source.Open(r.temp.Limited(sqlite.ReaderOptions()))
 	if err != nil {
 		return nil, fmt.Errorf("opening a reader: %w", err)
@@ -170,7 +199,7 @@ func (c *connections) blockWithoutReads(now bool) (noReads <-chan struct{}, resu
 
 // checkNoReads closes noReads and blocks new reads if no read is running. The caller must hold c.mu.
 func (c *connections) checkNoReads() {
-	if len(c.busy) > 0 || c.noReads == nil || model.IsDone(c.noReads) {
+	if len(c.busy)+c.opening > 0 || c.noReads == nil || model.IsDone(c.noReads) {
 		return
 	}
 	close(c.noReads)
@@ -194,11 +223,11 @@ func (c *connections) oldest() uint64 {
 
 // renew makes later reads use new connections, because the options of connections or the statistics have changed.
 func (c *connections) renew() {
-	c.mu.Lock()
+	c.lockAll()
 	idle := c.idle
 	c.idle = nil
 	c.age++
-	c.mu.Unlock()
+	c.unlockAll()
 	for _, reader := range idle {
 		if err := reader.preparer.Conn.Close(); err != nil {
 			c.source.Log.Warn("closing a reader", "err", err)
@@ -209,11 +238,11 @@ func (c *connections) renew() {
 // disconnect interrupts running reads and closes all connections, also those of reads whose sinks wait for clients. New
 // reads wait until resume is called.
 func (c *connections) disconnect() (resume func(), err error) {
-	c.mu.Lock()
+	c.lockAll()
 	resumed, idle, busy := make(chan struct{}), c.idle, slices.Collect(maps.Keys(c.busy))
 	c.resumed, c.idle = resumed, nil
 	c.age++
-	c.mu.Unlock()
+	c.unlockAll()
 	for _, reader := range busy {
 		reader.preparer.Conn.Interrupt()
 	}
@@ -231,14 +260,14 @@ func (c *connections) disconnect() (resume func(), err error) {
 
 // close interrupts running reads, waits for them and closes all connections.
 func (c *connections) close() error {
-	c.mu.Lock()
+	c.lockAll()
 	c.closed = true
 	idle := c.idle
 	c.idle = nil
 	for reader := range c.busy {
 		reader.preparer.Conn.Interrupt()
 	}
-	c.mu.Unlock()
+	c.unlockAll()
 	var errs []error
 	for _, reader := range idle {
 		errs = append(errs, reader.preparer.Conn.Close())
@@ -247,11 +276,22 @@ func (c *connections) close() error {
 	return errors.Join(errs...)
 }
 
-// isLocked reports whether a goroutine holds c.mu.
+// lockAll locks c.mu when no connection is being opened.
+func (c *connections) lockAll() {
+	c.file.Lock()
+	c.mu.Lock()
+}
+
+func (c *connections) unlockAll() {
+	c.mu.Unlock()
+	c.file.Unlock()
+}
+
+// isLocked reports whether lockAll would wait for c.file.
 func (c *connections) isLocked() bool {
-	if !c.mu.TryLock() {
+	if !c.file.TryLock() {
 		return true
 	}
-	c.mu.Unlock()
+	c.file.Unlock()
 	return false
 }

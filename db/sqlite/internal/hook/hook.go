@@ -18,10 +18,16 @@ type Functions struct {
 	Realloc func(tls *libc.TLS, p uintptr, n int32) uintptr
 	// Localtime reads a time_t and writes a struct tm. It returns 0 if it succeeds.
 	Localtime func(tls *libc.TLS, seconds, tm uintptr) int32
+	// CreateCache returns a cache for the other methods of SQLite's own page cache.
+	CreateCache func(tls *libc.TLS, page, extra, purgeable int32) uintptr
 }
 
 // Hooks are the forwarding functions of one library. They must remain reachable as long as the library is used.
 type Hooks struct {
+	// CreateCache and ShrinkCache are methods of SQLite's own page cache.
+	CreateCache func(tls *libc.TLS, page, extra, purgeable int32) uintptr
+	ShrinkCache func(tls *libc.TLS, cache uintptr)
+
 	current atomic.Pointer[Functions]
 	// forwarders are the closures whose addresses SQLite has.
 	forwarders Functions
@@ -46,7 +52,8 @@ func Install(config, testControl func(tls *libc.TLS, op int32, args uintptr) int
 	tls := libc.NewTLS()
 	defer tls.Close()
 	const argsSize = 16
-	args := libc.Xcalloc(tls, 1, argsSize+libc.Tsize_t(unsafe.Sizeof(lib.Tsqlite3_mem_methods{})))
+	const methodsSize = max(unsafe.Sizeof(lib.Tsqlite3_mem_methods{}), unsafe.Sizeof(lib.Tsqlite3_pcache_methods2{}))
+	args := libc.Xcalloc(tls, 1, argsSize+libc.Tsize_t(methodsSize))
 	if args == 0 {
 		return nil, errors.New("replacing sqlite's allocator: out of memory")
 	}
@@ -64,6 +71,13 @@ func Install(config, testControl func(tls *libc.TLS, op int32, args uintptr) int
 	}
 	if rc := config(tls, lib.SQLITE_CONFIG_STMTJRNL_SPILL, libc.VaList(args, journalMemory)); rc != lib.SQLITE_OK {
 		return nil, fmt.Errorf("setting the memory of sqlite's savepoints: result code %d", rc)
+	}
+	if rc := config(tls, lib.SQLITE_CONFIG_GETPCACHE2, libc.VaList(args, methods)); rc != lib.SQLITE_OK {
+		return nil, fmt.Errorf("reading sqlite's page cache: result code %d", rc)
+	}
+	h.forwardCaches(at[lib.Tsqlite3_pcache_methods2](methods))
+	if rc := config(tls, lib.SQLITE_CONFIG_PCACHE2, libc.VaList(args, methods)); rc != lib.SQLITE_OK {
+		return nil, fmt.Errorf("replacing sqlite's page cache: result code %d", rc)
 	}
 	const useFunction = int32(2)
 	rc := testControl(tls, lib.SQLITE_TESTCTRL_LOCALTIME_FAULT, libc.VaList(args, useFunction, pointer(h.forwarders.Localtime)))
@@ -87,6 +101,17 @@ func newHooks(m *lib.Tsqlite3_mem_methods) *Hooks {
 		Localtime: func(tls *libc.TLS, seconds, tm uintptr) int32 { return h.current.Load().Localtime(tls, seconds, tm) },
 	}
 	return h
+}
+
+// forwardCaches makes the methods of a page cache create their caches through the hooks.
+func (h *Hooks) forwardCaches(m *lib.Tsqlite3_pcache_methods2) {
+	point(&h.CreateCache, m.FxCreate)
+	point(&h.ShrinkCache, m.FxShrink)
+	h.current.Load().CreateCache = h.CreateCache
+	h.forwarders.CreateCache = func(tls *libc.TLS, page, extra, purgeable int32) uintptr {
+		return h.current.Load().CreateCache(tls, page, extra, purgeable)
+	}
+	m.FxCreate = pointer(h.forwarders.CreateCache)
 }
 
 // SystemLocaltime is the local time of SQLite without hooks. SQLite holds the mutex that protects the result of localtime,
