@@ -170,7 +170,9 @@ func convert(declared string, value any, times TimeFormat) driver.Value {
 			}
 		}
 	case []byte:
-		return bytes.Clone(v) // database/sql keeps the value longer than the frame exists
+		if len(v) < fullFrame { // a caller that keeps it must not keep its whole frame
+			return bytes.Clone(v)
+		}
 	}
 	return value
 }

@@ -56,8 +56,8 @@ func (e *Engine) Query(
 
 // Quick is like Query for short reads. It never waits and therefore needs no context. It returns ErrLingers if the read
 // would wait for a reader, takes more than 1,000 steps of SQLite's virtual machine, or returns more than
-// 32 KiB of rows. The caller then calls Query. After an error no rows were passed to the sink, unless the error
-// comes from the sink.
+// 32 KiB of rows, or if a recent read of its text has. The caller then calls Query. After an error no rows were passed
+// to the sink, unless the error comes from the sink.
 func (e *Engine) Quick(v model.SessionValues, text string, args []byte, sink read.Sink) (read.QueryDone, error) {
 	return e.reads.Quick(v, text, args, sink)
 }

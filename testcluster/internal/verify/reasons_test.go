@@ -20,6 +20,8 @@ var reasons = []reason{
 	{"db/sqlite", "Effects Conn.Watch Options.WatchInexact", "only the binding sees changed rows and called functions"},
 	{"db/sqlite", "Platform Mathematics Options.Mathematics Library.Arithmetic", "commands compute like their cluster"},
 	{"db/engine", "Result.Effects Config.AnyPlatform RestoreOptions.PrepareWith", "restores run on any platform"},
+	{"db/sqlite", "Stmt.RowBytes", "a read chooses its buffer before it packs a row"},
+	{"transport/wire", "GrowBuffer ReleaseBuffer", "the engine, sessions and connections share their large buffers"},
 	{"db/archive", "ErrPlatform", "the command names another remedy for it"},
 	{"db/archive/archivepb", "Origin.Platform Origin.GetPlatform", "amd64 and arm64 have one fingerprint"},
 	{"transport", "Config.OnlyJoins", "a node that waits for its cluster must not look like a member of another one"},

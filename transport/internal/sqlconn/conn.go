@@ -3,6 +3,7 @@ package sqlconn
 import (
 	"context"
 	"crypto/tls"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // Conn is the connection of one session, at either end: frames over TLS, on a TCP connection or a Unix socket, or on a channel
@@ -100,6 +102,9 @@ func (c *Conn) Unconfirmed() (late time.Duration, idle, ok bool) { return unconf
 func (c *Conn) Send(m proto.Message) error {
 	c.sending.Lock()
 	defer c.sending.Unlock()
+	if frame, is := m.(*sqlpb.ServerFrame); is && frame.GetRows() != nil {
+		c.out = wire.GrowBuffer(c.out, frame.SizeVT()+binary.MaxVarintLen32)
+	}
 	out, err := wire.AppendFrame(c.out, m)
 	if err != nil {
 		return err
@@ -126,6 +131,7 @@ func (c *Conn) flush() error {
 	_, err := c.writer.Write(c.out)
 	c.watch.end()
 	if c.out = c.out[:0]; cap(c.out) > KeptBuffer {
+		wire.ReleaseBuffer(c.out)
 		c.out = nil
 	}
 	if err != nil {

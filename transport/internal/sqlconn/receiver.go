@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/transport/wire"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // Deadliner is a stream whose reads can have a deadline.
@@ -52,12 +53,14 @@ func (r *Receiver) Receive(m proto.Message, limit int) error {
 	if r.first > 0 {
 		limit, r.first = min(limit, r.first), 0
 	}
-	frame, err := r.readFrame(limit)
+	_, isAnswer := m.(*sqlpb.ServerFrame)
+	frame, err := r.readFrame(limit, isAnswer)
 	if err != nil {
 		return err
 	}
 	if r.frame = frame; cap(frame) > max(keptRequest, r.Kept) {
 		r.frame = nil
+		defer wire.ReleaseBuffer(frame)
 	}
 	if err := wire.Unmarshal(frame, m); err != nil {
 		return fmt.Errorf("%w: %d bytes are not a valid %s: %w", wire.ErrFrame, len(frame), m.ProtoReflect().Descriptor().Name(), err)
@@ -70,7 +73,7 @@ func (r *Receiver) Receive(m proto.Message, limit int) error {
 }
 
 // readFrame returns the next message as it is encoded.
-func (r *Receiver) readFrame(limit int) ([]byte, error) {
+func (r *Receiver) readFrame(limit int, isAnswer bool) ([]byte, error) {
 	length, err := wire.ReadLength(r.In, limit)
 	if err != nil {
 		return nil, err
@@ -83,6 +86,9 @@ func (r *Receiver) readFrame(limit int) ([]byte, error) {
 		}
 		// The memory has been taken, so the buffer need not grow with the data.
 		return wire.ReadBody(r.In, length, make([]byte, 0, length))
+	}
+	if isAnswer && length > max(keptRequest, cap(r.frame)) { // only an authenticated node's length reserves a buffer
+		return wire.ReadBody(r.In, length, wire.GrowBuffer(nil, length))
 	}
 	return wire.ReadBody(r.In, length, r.frame)
 }

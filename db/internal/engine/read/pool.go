@@ -17,6 +17,7 @@ type Pool struct {
 	source     Source
 	reading    *connections
 	classifier classifier
+	lingering  lingering
 	// unlimited is the number of running reads and trials to which sql.reader_timeout does not apply.
 	unlimited atomic.Int64
 }

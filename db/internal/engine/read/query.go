@@ -3,6 +3,7 @@ package read
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/wire"
 )
 
 // Sink receives the rows of a read. Its methods may block, for example if a client reads slowly, without delaying other
@@ -71,13 +73,20 @@ func (p *Pool) Quick(v model.SessionValues, text string, args []byte, sink Sink)
 	if err := p.source.Refusal(); err != nil {
 		return QueryDone{}, err
 	}
+	if p.lingering.skips(text) {
+		return QueryDone{}, ErrLingers
+	}
 	reader := p.tryAcquire()
 	if reader == nil {
 		return QueryDone{}, ErrLingers
 	}
 	q := p.newQuery(context.Background(), v, sink)
 	q.quick = true
-	return q.finish(p.run(reader, func() error { return q.runOn(reader, text, args) }))
+	err := p.run(reader, func() error { return q.runOn(reader, text, args) })
+	if errors.Is(err, ErrLingers) {
+		p.lingering.add(text)
+	}
+	return q.finish(err)
 }
 
 // QuickFunc runs a quick read.
@@ -146,6 +155,7 @@ func (q *query) runOn(reader *reader, text string, args []byte) error {
 	life := q.source.Lifetime()
 	generation := q.source.Generation()
 	q.packed, q.ends = reader.packed[:0], reader.ends[:0]
+	reader.packed, reader.ends = nil, nil
 	err := q.run(text, args)
 	q.returnBuffers()
 	if err != nil {
@@ -156,20 +166,21 @@ func (q *query) runOn(reader *reader, text string, args []byte) error {
 	return q.translateError(err, life)
 }
 
-// returnBuffers copies the last rows, so that the next read of the reader need not grow its buffers.
+// returnBuffers leaves small buffers to the next read of the reader, and copies the last rows out of them.
 func (q *query) returnBuffers() {
-	if cap(q.packed) > 2*bufferBytes {
-		q.reader.packed, q.reader.ends = nil, nil
-		return
+	if q.quick && cap(q.packed) <= 2*bufferBytes || cap(q.packed) < bufferBytes {
+		q.reader.packed, q.reader.ends = q.packed, q.ends
+		q.packed, q.ends = slices.Clone(q.packed), slices.Clone(q.ends)
 	}
-	q.reader.packed, q.reader.ends = q.packed, q.ends
-	q.packed, q.ends = slices.Clone(q.packed), slices.Clone(q.ends)
 }
 
 // finish passes the remaining rows to the sink, unless the read has failed.
 func (q *query) finish(err error) (QueryDone, error) {
 	if err == nil {
 		err = q.flush()
+	}
+	if !q.quick { // a wholeSink keeps the rows
+		wire.ReleaseBuffer(q.packed)
 	}
 	return q.done, err
 }
@@ -310,6 +321,9 @@ func (q *query) tick() (stop bool) {
 // turn meanwhile. Doing this for each row would double the cost of a row.
 const bufferBytes = 32 << 10
 
+// valueOverhead is the maximum size of a packed value without its text or blob.
+const valueOverhead = 1 + binary.MaxVarintLen64
+
 // stream runs the statement and passes all but the last rows to the sink. The caller must have a turn, and has one
 // afterwards.
 func (q *query) stream(stmt *sqlite.Stmt) error {
@@ -329,6 +343,11 @@ func (q *query) stream(stmt *sqlite.Stmt) error {
 		if q.stmt == nil { // ended while the sink was blocking
 			return fmt.Errorf("the read was interrupted: %w", context.Cause(q.ctx))
 		}
+		size := stmt.RowBytes()
+		if q.quick && size >= bufferBytes {
+			return ErrLingers
+		}
+		q.packed = wire.GrowBuffer(q.packed, size+len(q.columns)*valueOverhead)
 		q.packed = model.AppendRow(q.packed, stmt, len(q.columns))
 		q.ends = append(q.ends, len(q.packed))
 		if len(q.packed) >= bufferBytes {

@@ -102,7 +102,7 @@ func (o *Output) Add(row []byte) error {
 	if len(row) > LargeRowBytes {
 		return o.sendLarge(row)
 	}
-	o.rows.Packed = append(o.rows.Packed, row...)
+	o.rows.Packed = append(wire.GrowBuffer(o.rows.Packed, len(row)), row...)
 	o.rows.Count++
 	o.sent++
 	if len(o.rows.Packed) < rowsFrameBytes {
@@ -143,6 +143,10 @@ func (o *Output) Flush(now bool) error {
 	}
 	err := o.sendPacked(o.rows.Packed, o.rows.Count, now)
 	o.rows.Packed, o.rows.Count = o.rows.Packed[:0], 0
+	if !now { // the result has ended
+		wire.ReleaseBuffer(o.rows.Packed)
+		o.rows.Packed = nil
+	}
 	return err
 }
 
