@@ -81,7 +81,7 @@ func (e *Endpoint) secure(socket net.Conn) (secured *tls.Conn, other net.Conn, e
 	if err := socket.SetDeadline(time.Now().Add(2 * e.config.Limits.Handshake)); err != nil {
 		return nil, nil, err
 	}
-	o := &opening{Conn: socket}
+	o := &opening{Gatherer: sqlconn.Gatherer{Conn: socket}}
 	var first [1]byte
 	if _, err = io.ReadFull(o, first[:]); err != nil {
 		return nil, nil, err
@@ -142,7 +142,7 @@ func (e *Endpoint) newSessionTLS() *tls.Config {
 // opening is a connection whose protocol is not known yet. It records what it reads, so that another server can read it
 // again, and sends nothing to the clients of another server.
 type opening struct {
-	net.Conn
+	sqlconn.Gatherer
 	seen    []byte
 	unread  []byte // part of seen that is read again
 	decided bool   // seen is not needed
@@ -170,7 +170,7 @@ func (o *opening) Write(p []byte) (int, error) {
 	if o.muted {
 		return len(p), nil
 	}
-	return o.Conn.Write(p)
+	return o.Gatherer.Write(p)
 }
 
 // others is the result of Endpoint.Others.

@@ -49,6 +49,7 @@ type thread struct {
 	library *Library
 	account *memory.Account
 	number  uint64 // of the account
+	home    uint64 // the number of Options.Memory, which ChargeTo leaves
 	// refused reports whether memory was refused since the last call of exhausted.
 	refused bool
 	// interrupted is Conn.interrupted.
@@ -102,6 +103,7 @@ func newThread(l *Library, account *memory.Account, interrupted *atomic.Bool) (*
 	for {
 		tls := libc.NewTLS()
 		t := &thread{id: tls.ID, library: l, account: account, number: numberOf(account), interrupted: interrupted}
+		t.home = t.number
 		if threadSlot(tls).CompareAndSwap(nil, t) {
 			return tls, t
 		}

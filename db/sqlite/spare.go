@@ -7,7 +7,7 @@ import (
 )
 
 // libc's allocator has one mutex for the process, and a function such as lower() needs a block for each row. So each
-// connection with an account keeps some small blocks that it has freed. They remain charged.
+// connection with an account keeps some small blocks that it has freed. They remain charged to its first account.
 
 const (
 	// largestSpareClass admits the blocks of cached pages.
@@ -39,7 +39,7 @@ func (t *thread) takeSpare(n int32) uintptr {
 	}
 	p := list.first
 	list.first, list.count = *at[uintptr](p), list.count-1
-	*headerOf(p) = t.number<<32 | uint64(n)
+	*headerOf(p) = t.home<<32 | uint64(n)
 	return p
 }
 
@@ -47,7 +47,7 @@ func (t *thread) takeSpare(n int32) uintptr {
 func (t *thread) keepSpare(p uintptr) bool {
 	header := *headerOf(p)
 	list, capacity := t.sparesOf(int32(header))
-	if list == nil || list.count == capacity || header>>32 != t.number {
+	if list == nil || list.count == capacity || header>>32 != t.home {
 		return false
 	}
 	*at[uintptr](p) = list.first

@@ -32,6 +32,8 @@ type Conn struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	watch  *watch // of the client's end, else nil
+	// gathering is the socket below tls if that is the writer of a node, else nil.
+	gathering gathering
 
 	// sending is held during a write and guards out. Close never waits for it.
 	sending sync.Mutex
@@ -44,6 +46,7 @@ type Conn struct {
 // newConn returns a Conn for a connection whose TLS handshake is complete. Its context is a child of parent.
 func newConn(parent context.Context, secured *tls.Conn, socket net.Conn) *Conn {
 	c := &Conn{tls: secured, socket: socket, line: socket, writer: secured}
+	c.gathering, _ = secured.NetConn().(gathering)
 	c.receiver = NewReceiver(secured, c)
 	c.ctx, c.cancel = context.WithCancelCause(parent)
 	return c
@@ -128,7 +131,12 @@ func (c *Conn) flush() error {
 		return nil
 	}
 	c.watch.begin(len(c.out))
-	_, err := c.writer.Write(c.out)
+	var err error
+	if c.gathering != nil && len(c.out) > fullRecord {
+		err = c.gathering.gather(c.tls, c.out)
+	} else {
+		_, err = c.writer.Write(c.out)
+	}
 	c.watch.end()
 	if c.out = c.out[:0]; cap(c.out) > KeptBuffer {
 		wire.ReleaseBuffer(c.out)

@@ -100,7 +100,8 @@ func (p *Pool) QuickSeveral(v model.SessionValues, hold bool, f func(QuickFunc) 
 	}
 	return p.run(reader, func() error {
 		if hold {
-			if err := reader.exclusively(reader.preparer.HoldSchema); err != nil {
+			// The first read takes the snapshot, and release ends the transaction.
+			if err := reader.exclusively(func() error { return model.Exec(reader.preparer.Conn, "BEGIN") }); err != nil {
 				return err
 			}
 		}
