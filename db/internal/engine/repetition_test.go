@@ -109,8 +109,10 @@ func TestLongTransactionKeepsLock(t *testing.T) {
 		after     int
 	}{
 		{"select 1", false, txn.MaxObserved},
-		{"select 1", true, 129},
+		{"select 1", true, 130},
 		{fmt.Sprintf(count, 10_000), true, 2},
+		{"select zeroblob(40000)", true, 23},
+		{"select zeroblob(2000000)", true, 2},
 		{"create table if not exists u(a)", true, 1},
 		{"select length(?)", true, 1},
 	} {

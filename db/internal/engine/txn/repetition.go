@@ -23,9 +23,10 @@ var ErrConflict = errors.New("another writer has changed what it has read")
 // Others wait while a transaction repeats its statements. When one repetition costs them as much as a round trip under
 // the lock would, the transaction keeps the lock instead.
 const (
-	// maxRepeated is the work of such a repetition, about 1 ms. Each step of SQLite's virtual machine and each byte of
-	// a row counts 1, and each statement statementWork.
+	// maxRepeated is the work of such a repetition, about 1 ms. Each step of SQLite's virtual machine counts 1, as do
+	// bytesPerStep bytes of rows. Each statement counts statementWork.
 	maxRepeated   = 32 << 10
+	bytesPerStep  = 32
 	statementWork = 256
 	// MaxObserved is the number of statements after which a transaction keeps the lock. It bounds the repetition at its
 	// commit.
@@ -157,7 +158,7 @@ func (t *Transaction) validate(w *writer.Writer, earliest int64) error {
 		w.StepContext(r.step.Time, keys.of(r.isRead), r.step.Seed)
 		hash, rowID := newResultHash(), w.Conn.LastInsertRowID()
 		result, err := t.repeat(w, r, hash)
-		h.repeated += hash.bytes
+		h.repeated += hash.bytes / bytesPerStep
 		if err != nil && !model.Deterministic(err) {
 			return err
 		}

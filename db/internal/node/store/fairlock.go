@@ -19,9 +19,6 @@ var (
 	errRevocation = errors.New("a user has lost rights")
 )
 
-// lockRemedy is a part of the errors of both sides if a transaction has blocked a writer, which may be its own program.
-const lockRemedy = "a transaction blocks no writer if it is ReadOnly, or with txlock=concurrent (BEGIN CONCURRENT)"
-
 // ErrCancelled ends a transaction that an operator cancelled.
 var ErrCancelled = errors.New("it was cancelled by an operator")
 
@@ -185,7 +182,7 @@ func (l *fairLock) endIdleHolder(w *waiter) time.Duration {
 	if left := l.idleTimeout - time.Since(quiet); left > 0 {
 		return left
 	}
-	h.kill(fmt.Errorf("%w: the limit is %v; %s", errIdle, l.idleTimeout, lockRemedy))
+	h.kill(fmt.Errorf("%w: the limit is %v; %s", errIdle, l.idleTimeout, h.remedy()))
 	return l.idleTimeout
 }
 

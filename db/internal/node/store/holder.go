@@ -42,7 +42,16 @@ func (h *holder) describe() string {
 		return fmt.Sprintf("a long write of %s, begun %v ago, has not ended: `rsqld cancel %s` ends it",
 			h.owner.Describe(), age, h.owner.ShownID())
 	}
-	return fmt.Sprintf("the transaction of %s, begun %v ago, has not ended: %s", h.owner.Describe(), age, lockRemedy)
+	return fmt.Sprintf("the transaction of %s, begun %v ago, has not ended: %s", h.owner.Describe(), age, h.remedy())
+}
+
+// remedy is a part of the errors of both sides if a transaction has blocked a writer, which may be its own program.
+func (h *holder) remedy() string {
+	const readOnly = "a transaction blocks no writer if it is ReadOnly"
+	if h.tx.isExclusive {
+		return readOnly + ", or with txlock=concurrent (BEGIN CONCURRENT)"
+	}
+	return readOnly + "; a concurrent one keeps the lock after it has read or written much, or changed the schema"
 }
 
 // name returns the id of the holder's session or its purpose, for the list of sessions. h may be nil.

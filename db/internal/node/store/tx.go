@@ -43,6 +43,8 @@ type Tx struct {
 	holder holder
 	values model.SessionValues // before it
 	term   raft.Term
+	// isExclusive reports that it began as an exclusive transaction. It is set before the wait for the lock.
+	isExclusive bool
 	// number counts the transactions of the node.
 	number uint64
 	// claimant has the claims of a concurrent transaction, and guardWait bounds the waits of a request for them.
@@ -53,10 +55,8 @@ type Tx struct {
 
 	// isLocked reports that the transaction has acquired the write lock and not released it. supervise may have released it.
 	isLocked bool
-	// queued is the duration of its last wait for the lock. isExclusive reports that it began as an exclusive
-	// transaction, which waits only once.
-	queued      time.Duration
-	isExclusive bool
+	// queued is the duration of its last wait for the lock. An exclusive transaction waits only once.
+	queued time.Duration
 	// isCurrent reports that a quorum has confirmed the leader after the transaction began.
 	isCurrent bool
 	// hasChanged reports that a statement has changed rows, and hasDisclosed that the client has unconfirmed results.
