@@ -23,8 +23,8 @@ var (
 		"|Start the first node again")
 	// startsNodes matches a block whose lines keep their terminals.
 	startsNodes = regexp.MustCompile(`^(rsqld( -.*)?\n)+$`)
-	// setsErr matches a statement of Go whose error a page leaves unchecked.
-	setsErr = regexp.MustCompile(`(?ms)err :?= .*?\)$`)
+	// setsErr matches an unindented statement of Go whose error a page leaves unchecked.
+	setsErr = regexp.MustCompile(`(?ms)^(\w+, )?err :?= .*?\)$`)
 )
 
 // pageFunctions are the functions of the script for a page. The reader continues when a node is ready, which a joining
