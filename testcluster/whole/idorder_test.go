@@ -27,7 +27,8 @@ func TestIDsFollowCommits(t *testing.T) {
 			{"always-concurrent", "begin", "", keyed, 2 * lease, false, true},
 			{"concurrent", "begin", "begin", keyed, lease / 2, true, false},
 			{"always-concurrent", "begin", "begin", hidden, lease / 2, false, false},
-			{"always-concurrent", "begin", "begin", "insert into event values(-abs(random()), 1)", lease / 2, false, false},
+			{"always-concurrent", "begin", "begin", "insert into event values(-abs(random()), 1)",
+				lease / 2, false, false},
 			{"always-concurrent", concurrent, concurrent, keyed + " returning id", lease / 2, false, false},
 		} {
 			c.setTransactions(test.setting)

@@ -28,7 +28,8 @@ func (d *database) runAll(x *txn.Transaction, text string) error {
 // A transaction that was overtaken has a conflict if it can see that, wherever the other commit falls.
 func TestOvertakenIDs(t *testing.T) {
 	const schema = `create table o(id integer primary key %s, name unique, kind); create index by_kind on o(kind);
-		create table line(o references o); create table hidden(a); create table own(id integer primary key autoincrement);
+		create table line(o references o); create table hidden(a);
+		create table own(id integer primary key autoincrement);
 		create view newest as select max(id) from o; create table fires(a); create virtual table words using fts5(a);
 		create trigger fired after insert on fires begin insert into other select * from newest; end`
 	const insert = "insert into o(name, kind) values('own', 1)"
