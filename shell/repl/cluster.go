@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/transport"
 )
 
 func clusterCommands() []Command {
@@ -199,14 +200,29 @@ func dotCA(ctx context.Context, s *Shell, args []string) error {
 	case finish:
 		verb = []string{"finish"}
 	}
+	if finish {
+		return s.finishRotation(ctx, verb)
+	}
 	if err := s.rotate(ctx, verb); err != nil {
 		return err
 	}
-	if !finish {
-		fmt.Fprintln(s.Stderr, "-- next: replace the credentials listed in the column old_authority of "+
-			"`rsqld user list`, then run `rsqld ca rotate --finish` with a new one")
-	}
+	fmt.Fprintln(s.Stderr, "-- next: replace the credentials listed in the column old_authority of "+
+		"`rsqld user list`, then run `rsqld ca rotate --finish` with a new one")
 	return nil
+}
+
+// finishRotation ends the old authority. If the shell's own credential is from that one, it gets no answer: the cluster
+// ends its session, and refuses the next.
+func (s *Shell) finishRotation(ctx context.Context, verb []string) error {
+	if err := Control(ctx, s.Client, "self", nil, nil); err != nil { // so the credential is valid until then
+		return err
+	}
+	err := s.rotate(ctx, verb)
+	if errors.Is(err, driver.ErrUnreachable) && (errors.Is(err, driver.ErrDenied) || errors.Is(err, transport.ErrRefused)) {
+		fmt.Fprintln(s.Stderr, "-- the cluster now refuses this credential too; check with a new one: `rsqld status`")
+		return nil
+	}
+	return err
 }
 
 // rotate requests a step of a rotation and repeats the request until the cluster answers.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -50,4 +51,22 @@ func TestRotateCommand(t *testing.T) {
 	nodes[2].Start()
 	nodes[2].EventuallyValue(int64(1), "select count(*) from t")
 	command(made, 0, []string{fmt.Sprintf("node %d had the key", away), "rsqld ca rotate"}, "remove", fmt.Sprint(away))
+}
+
+// TestRotationEndsOwnCredential proves that --finish succeeds with a credential that it makes invalid.
+func TestRotationEndsOwnCredential(t *testing.T) {
+	t.Parallel()
+	for _, flag := range []string{"--cred", "--token"} {
+		p, o, credential := New(t, "n1").Start(), operator{t}, filepath.Join(t.TempDir(), "old.pem")
+		harness.Must(t, os.WriteFile(credential, []byte(readFile(t, AdminOf(p))), 0o600))
+		if flag == "--token" {
+			credential = regexp.MustCompile(`rsqld_second_\S+`).FindString(o.at(p, "user", "add", "second", "--role", "admin"))
+		}
+		o.at(p, "ca", "rotate")
+		finish := []string{"ca", "rotate", "--finish", "--force", "--addr", p.Address, flag, credential}
+		o.run(0, finish)
+		if out, code := Run(t, "", finish...); code == 0 {
+			t.Errorf("%s still works: %s", flag, out)
+		}
+	}
 }
