@@ -38,6 +38,8 @@ const otherVariables = `
 | ´AWS_…´, ´HTTPS_PROXY´, ´SSL_CERT_FILE´ | the [storage of the archive](archive-storage.md) |
 | ´RSQLD_FILES´, ´RSQLD_FILES_COMMAND´ | the databases of a [program that was written for SQLite](move.md#files) |
 | ´RSQLD_MODERNC_VERSION´ | the [version of modernc.org/sqlite](move.md#driver-versions) that such a program had |
+| ´RSQLD_RECURSIVE_TRIGGERS´ | ´on´ makes the triggers of such a program recursive |
+| ´RSQLD_YES´, ´RSQLD_FORCE´, ´RSQLD_SKIP´, ´RSQLD_ACCEPT_LOSS´ | Do not export these: they set their flags, so that every later command accepts a loss without a question |
 | ´GOMAXPROCS´, ´GOGC´, ´GOMEMLIMIT´ | [Go's runtime](performance.md#gos-runtime) |
 | ´VISUAL´, ´EDITOR´, ´PAGER´, ´NO_COLOR´, ´TERM´ | the editor, the pager and the colours of the shell |
 | ´XDG_CONFIG_HOME´ | on Linux, [logins](operations.md#log-in) are in ´rsqld/logins´ below it, by default below ´~/.config´ |
@@ -173,7 +175,7 @@ func writeSettings(w io.Writer) {
 }
 
 func writeDotCommands(t *testing.T, w io.Writer) {
-	writeHead(w, "## Commands of the shell", "command", "purpose")
+	writeHead(w, "## Commands of the shell\n\nThe shell of `rsqld demo` also has [`.demo`](how-it-works.md).", "command", "purpose")
 	help := func(command string) string {
 		world := newWorld("sql", "-c", ".help "+command)
 		if code := world.run(); code != 0 {
@@ -184,6 +186,9 @@ func writeDotCommands(t *testing.T, w io.Writer) {
 	list, _, _ := strings.Cut(help(""), "\n\n")
 	for line := range strings.Lines(list) {
 		synopsis, text, _ := strings.Cut(help(strings.Fields(line)[0]), "\n")
+		if summary, _, _ := strings.Cut(text, ";"); strings.HasPrefix(synopsis, ".import ") {
+			text = summary + ", see [its options](import.md#options)"
+		}
 		writeRow(w, quoted(synopsis), strings.Join(strings.Fields(text), " "))
 	}
 }

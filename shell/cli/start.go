@@ -91,7 +91,7 @@ func startCommand() command {
 			flags.Var((*byteSize)(&config.LogMaxBytes), "log-max-bytes", "maximum size of the log, `SIZE` (default 1GiB or a tenth of the data, or a quarter of a small disk)")
 			flags.Var((*byteSize)(&config.DiskReserve), "disk-reserve", "free disk space that only deletions and administration may use, `SIZE` (default 256MiB, or an eighth of a small disk)")
 			flags.Var((*byteSize)(&config.Memory), "memory", "memory that the node may use, `SIZE` like 512MiB (default a quarter of the machine or container)")
-			flags.Var((*byteSize)(&config.MaxTempBytes), "temp-max-bytes", "maximum size of the temporary files of reads and transactions, `SIZE` like 4GiB (default 4GiB)")
+			flags.Var((*byteSize)(&config.MaxTempBytes), "temp-max-bytes", "maximum size of the temporary files of reads and transactions, `SIZE` like 4GiB (default 4GiB, only for reads)")
 			flags.Var((*byteSize)(&config.ChangesMaxBytes), "changes-max-bytes", "maximum size of the recorded changes, `SIZE` (default 1GiB, or a sixteenth of a small disk)")
 			flags.IntVar(&config.ChangesClients, "changes-clients", 0, "maximum number of clients that receive changes from this node, `N` (default 64)")
 			flags.IntVar(&config.MaxReaders, "max-readers", 0, "maximum number of concurrent reads, `N` (default 64)")

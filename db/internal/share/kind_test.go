@@ -17,7 +17,7 @@ func TestManualListsAllPools(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(page), "\n### Shares\n")
+	_, section, _ := strings.Cut(string(page), "\n### Fair-share limits\n")
 	section, _, _ = strings.Cut(section, "\n#")
 	var listed, want []string
 	for _, row := range regexp.MustCompile("(?m)^\\| `([^`]+)`").FindAllStringSubmatch(section, -1) {
