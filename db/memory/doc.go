@@ -17,8 +17,8 @@
 //
 // The change feed cannot refuse an event either. Its clients wait for a [Share], which is half of Requests.
 //
-// The budget does not count the program, its goroutines and its connections. A fixed part of the limit is reserved for
-// them.
+// The budget does not count the program, its goroutines, its connections and the cache of REGEXP. A fixed part of the
+// limit is reserved for them.
 //
 // # What it does not do
 //

@@ -137,8 +137,7 @@ const interruptedBlock = 64 << 10
 // size of these depends on the node.
 const leastMaxBlock = 128 << 20
 
-// charge charges a block to the account. If the account does not have enough memory, SQLite first frees pages of its
-// caches.
+// charge charges a block to the account.
 func (t *thread) charge(bytes int64) bool {
 	if bytes >= interruptedBlock && t.interrupted.Load() {
 		return false
@@ -148,6 +147,20 @@ func (t *thread) charge(bytes int64) bool {
 		return false
 	}
 	t.largest = max(t.largest, bytes)
+	return t.take(bytes)
+}
+
+// takeMemory charges memory on the Go heap to the account of the connection, and reports whether it had enough.
+func (c *Conn) takeMemory(bytes int64) bool { return c.thread == nil || c.thread.take(bytes) }
+
+func (c *Conn) freeMemory(bytes int64) {
+	if c.thread != nil {
+		c.thread.account.Free(bytes)
+	}
+}
+
+// take takes memory from the account. If that does not have enough, SQLite first frees pages of its caches.
+func (t *thread) take(bytes int64) bool {
 	for !t.account.Take(bytes) {
 		used := t.account.Used()
 		if !t.library.ReleasePages(int32(max(bytes, largeBlock))) || t.account.Used() >= used {

@@ -76,6 +76,9 @@ func Deny(reason string) Decision { return Decision{Denied: true, Reason: reason
 // maxNames is the maximum number of interned names. A full table is cleared.
 const maxNames = 4096
 
+// longestInterned is the maximum length of an interned name in bytes. The argument of a PRAGMA can have megabytes.
+const longestInterned = 64
+
 // An authorizer connects SQLite's callback with the caller's function.
 type authorizer struct {
 	key      string
@@ -158,6 +161,9 @@ func (a *authorizer) name(p uintptr) string {
 	b := terminated(p)
 	if s, ok := a.names[string(b)]; ok {
 		return s
+	}
+	if len(b) > longestInterned {
+		return string(b)
 	}
 	if len(a.names) >= maxNames {
 		clear(a.names)

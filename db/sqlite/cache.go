@@ -1,6 +1,10 @@
 package sqlite
 
-import lib "modernc.org/sqlite/lib"
+import (
+	"strings"
+
+	lib "modernc.org/sqlite/lib"
+)
 
 // maxCachedSQL is the maximum length in bytes of a cached SQL text. Longer texts are scripts and bulk inserts, which
 // are rarely repeated.
@@ -71,6 +75,7 @@ func (k *cache) put(s *Stmt) *Stmt {
 		if k.entries[s.key] != nil {
 			return s
 		}
+		s.key.sql, s.tail = strings.Clone(s.key.sql), strings.Clone(s.tail) // they may be the end of a large script
 		k.entries[s.key], s.cached = s, true
 	}
 	s.prev, s.next = &k.ring, k.ring.next

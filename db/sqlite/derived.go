@@ -38,6 +38,9 @@ func (c *Conn) installDerived() {
 			c.lib.Free(tls, block)
 		}
 		delete(d.runs, run)
+		if len(d.runs) == 0 {
+			c.releaseLarge()
+		}
 	}
 }
 

@@ -1,9 +1,10 @@
 package sqlite
 
 import (
+	"cmp"
 	"io"
-	"regexp"
 	"unicode/utf8"
+	"weak"
 
 	"modernc.org/libc"
 	lib "modernc.org/sqlite/lib"
@@ -17,8 +18,6 @@ import (
 // does not accept it in an index or a generated column, whose stored values would be wrong there.
 
 const (
-	// cachedExpressions is the number of compiled expressions that a connection keeps.
-	cachedExpressions = 8
 	// elementEffort is the effort of compiling a byte or an element.
 	elementEffort = 100
 	// maxDirectMatch is the maximum effort of a comparison that cannot be interrupted. It takes about a millisecond.
@@ -29,18 +28,15 @@ const (
 type expressions struct {
 	function functionCall // Conn.regexpFunction, whose address SQLite has
 	edition  ucd.Edition
-	compiled map[string]*expression
-}
-
-// expression is a compiled regular expression, or the error of compiling it.
-type expression struct {
-	*regexp.Regexp
-	size int // number of elements
-	err  error
+	// last saves the lock of the cache for each row.
+	last weak.Pointer[regex.Pattern]
+	// large contains the constant patterns of the running statements that are too large for the cache, by their source.
+	// They are charged to the connection.
+	large map[string]*regex.Pattern
 }
 
 func (c *Conn) installRegexp(edition ucd.Edition) error {
-	c.expressions = expressions{function: c.regexpFunction, edition: edition, compiled: make(map[string]*expression)}
+	c.expressions = expressions{function: c.regexpFunction, edition: edition}
 	return c.createFunction("regexp", 2, innocuous, 0, c.expressions.function)
 }
 
@@ -55,19 +51,23 @@ func (c *Conn) regexpFunction(tls *libc.TLS, ctx uintptr, _ int32, argv uintptr)
 		return
 	}
 	e, effort := c.expression(source), 0
+	if e == nil {
+		c.lib.ResultErrorNoMem(tls, ctx)
+		return
+	}
 	// A constant expression is compiled once for each run of a statement. The effort must not depend on the cache.
 	if _, found := c.derived(ctx, 0); !found {
-		effort = elementEffort * (len(source) + e.size)
-		if !c.keepDerived(ctx, 0, nil) {
+		effort = elementEffort * (len(source) + e.Size)
+		if !c.keepDerived(ctx, 0, nil) || !c.keepLarge(ctx, e) {
 			c.lib.ResultErrorNoMem(tls, ctx)
 			return
 		}
 	}
-	if e.err != nil {
-		c.lib.fail(tls, ctx, e.err.Error())
+	if e.Err != nil {
+		c.lib.fail(tls, ctx, e.Err.Error())
 		return
 	}
-	comparing := len(text) * (4 + e.size/2)
+	comparing := len(text) * (4 + e.Size/2)
 	if c.work(effort + comparing) {
 		c.lib.ResultErrorCode(tls, ctx, lib.SQLITE_INTERRUPT)
 		return
@@ -100,18 +100,49 @@ func (r *interruptibleText) ReadRune() (character rune, size int, err error) {
 	return character, size, nil
 }
 
-// expression returns a compiled expression from the cache, or compiles it.
-func (c *Conn) expression(source []byte) *expression {
-	if e := c.expressions.compiled[string(source)]; e != nil {
-		return e
+// expression returns a compiled pattern, or nil if there is no memory to compile it.
+func (c *Conn) expression(source []byte) *regex.Pattern {
+	x := &c.expressions
+	if p := x.last.Value(); p != nil && p.Source == string(source) {
+		return p
 	}
-	if len(c.expressions.compiled) >= cachedExpressions {
-		clear(c.expressions.compiled)
+	p := cmp.Or(x.large[string(source)], regex.Cached(source, x.edition))
+	if p == nil {
+		text := string(source)
+		needed := regex.CompileBytes(text)
+		if !c.takeMemory(needed) {
+			return nil
+		}
+		defer c.freeMemory(needed)
+		p = regex.New(text, x.edition)
 	}
-	e := new(expression)
-	e.Regexp, e.size, e.err = regex.Compile(string(source), c.expressions.edition)
-	if len(source) <= regex.MaxBytes {
-		c.expressions.compiled[string(source)] = e
+	x.last = weak.Make(p)
+	return p
+}
+
+// keepLarge keeps the pattern of a call until releaseLarge, if it is constant and not in the cache. It reports whether
+// there was enough memory.
+func (c *Conn) keepLarge(ctx uintptr, p *regex.Pattern) bool {
+	x := &c.expressions
+	if p.Bytes <= regex.MaxCachedBytes || p.Err != nil || x.large[p.Source] != nil {
+		return true
 	}
-	return e
+	if _, isConstant := c.derived(ctx, 0); !isConstant {
+		return true
+	}
+	if !c.takeMemory(p.Bytes) {
+		return false
+	}
+	if x.large == nil {
+		x.large = make(map[string]*regex.Pattern)
+	}
+	x.large[p.Source] = p
+	return true
+}
+
+func (c *Conn) releaseLarge() {
+	for _, p := range c.expressions.large {
+		c.freeMemory(p.Bytes)
+	}
+	c.expressions.large = nil
 }

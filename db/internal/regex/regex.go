@@ -17,6 +17,10 @@ const (
 	maxSize  = 2000
 )
 
+// For a pattern that begins with ^, package regexp builds a second program with a copy of a class for each element:
+// 10 MB for ^\pL{1,490}$. Above this product of elements and bytes, an empty group before the pattern prevents that.
+const maxOnePass = 8 << 10
+
 // Compile compiles a pattern in the syntax of package regexp. size is the number of its elements, also if they are too
 // many.
 func Compile(source string, edition ucd.Edition) (_ *regexp.Regexp, size int, _ error) {
@@ -38,6 +42,11 @@ func Compile(source string, edition ucd.Edition) (_ *regexp.Regexp, size int, _ 
 	if size > maxSize {
 		return nil, size, fmt.Errorf("a regular expression with %d elements is too large, the limit is %d",
 			size, maxSize)
+	}
+	if size*len(explicit) > maxOnePass {
+		if compiled, err := regexp.Compile("()" + explicit); err == nil { // unless it now nests too deeply
+			return compiled, size, nil
+		}
 	}
 	compiled, err := regexp.Compile(explicit)
 	return compiled, size, err

@@ -55,7 +55,13 @@ func (r *recorder) end(failed bool) {
 		r.undo(r.start)
 	}
 	r.records = false
+	if cap(r.event)+cap(r.row) > maxKeptBuffers {
+		r.event, r.row = nil, nil
+	}
 }
+
+// maxKeptBuffers is the number of bytes that a recorder keeps between entries. No budget counts them.
+const maxKeptBuffers = 64 << 10
 
 func (r *recorder) mark() int64 {
 	if !r.records {
