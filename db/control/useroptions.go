@@ -17,6 +17,7 @@ const AllDatabases = "*"
 // UserOptions contains the options of the verb user. The methods of [Client] refuse those that do not apply.
 type UserOptions struct {
 	// Role is read, write or admin. A new user has the role write by default. For a further token, it is an upper limit.
+	// A revocation concerns only the credentials with this role.
 	Role string
 	// Database binds a new user to a database. For an existing user it is a condition: the request fails unless the
 	// user is bound to this database. So a service that retries a sign-up cannot get the token of somebody else.
@@ -40,7 +41,7 @@ var userActions = map[string][]string{
 	"add":    {"role", "database", "ttl", "label", "credential"},
 	"token":  {"role", "database", "ttl", "label", "credential"},
 	"set":    {"role", "ttl", "disabled"},
-	"revoke": {"database", "label", "id"},
+	"revoke": {"role", "database", "label", "id"},
 	"remove": {"database"},
 }
 
@@ -60,8 +61,8 @@ func (o UserOptions) Args(action, name string) []string {
 	add(o.TTL == Never, "ttl", "never")
 	add(o.TTL != Never && o.TTL != 0, "ttl", o.TTL)
 	add(o.Label != "", "label", o.Label)
-	// A leader before 0.4.0 would ignore a label and revoke everything, but it refuses an id.
-	add(o.ID != "" || action == "revoke" && o.Label != "", "id", o.ID)
+	// An earlier leader would ignore a label or a role and revoke everything, but it refuses the empty id.
+	add(o.ID != "" || action == "revoke" && (o.Label != "" || o.Role != ""), "id", o.ID)
 	add(o.Disabled != nil, "disabled", o.Disabled != nil && *o.Disabled)
 	add(o.Certificate, "credential", "certificate")
 	return args
@@ -165,7 +166,7 @@ func ParseUserOptions(action string, args []string) (name string, o UserOptions,
 	_, hasID := given["id"]
 	_, hasLabel := given["label"]
 	switch {
-	case action == "revoke" && (hasID || hasLabel) && !o.SelectsToken():
+	case action == "revoke" && (hasID && o.Role == "" || hasLabel) && !o.SelectsToken():
 		return "", o, errNoToken
 	case (action == "add" || action == "token") && given["disabled"] == "true":
 		return "", o, fmt.Errorf("the option disabled does not apply to user %s, whose credential would be valid: "+

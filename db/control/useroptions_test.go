@@ -35,7 +35,7 @@ func TestUserOptionsAreIgnored(t *testing.T) {
 		"add ann credential=certificate label=x":      "add ann credential=certificate",
 		"add ann role=admin role=read disabled=false": "add ann role=read",
 		"set ann label=x role=read":                   "set ann role=read",
-		"revoke ann role=admin":                       "revoke ann",
+		"revoke ann ttl=1h":                           "revoke ann",
 		"remove ann ttl=1h":                           "remove ann",
 		"remove ann credential=certificate":           "remove ann",
 	} {

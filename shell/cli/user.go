@@ -36,7 +36,8 @@ func userCommand() command {
 		define: func(flags *pflag.FlagSet) action {
 			var t target
 			var o userOptions
-			flags.String("role", "", "permissions of the user, `ROLE`: read, write or admin (default of add: write)")
+			flags.String("role", "", "permissions of the user, `ROLE`: read, write or admin (default of add: write); "+
+				"with revoke: revoke only the credentials with this role")
 			flags.Var(new(nonEmpty), "database", "with add: scope the user to the database `NAME`, "+
 				"which its token then selects (default: the user may use all); "+
 				"with token, revoke or remove: fail unless the user is scoped to it")

@@ -95,7 +95,13 @@ func (c *caller) issueToken(
 // userToken is a stored token with the hash of its secret.
 type userToken struct {
 	system.UserToken
-	hash [32]byte
+	hash     [32]byte
+	userRole uint8
+}
+
+// hasRole reports whether the token grants exactly this role now.
+func (t userToken) hasRole(role string) bool {
+	return uint32(min(cmp.Or(t.Role, t.userRole), t.userRole)) == storedRole(role)
 }
 
 func (t userToken) id() string { return hex.EncodeToString(t.hash[:6]) }
@@ -103,12 +109,13 @@ func (t userToken) id() string { return hex.EncodeToString(t.hash[:6]) }
 // tokensOf returns the tokens of a user that were not revoked, the oldest first.
 func (ad *Admin) tokensOf(name string) (list []userToken, failed *fault.Error) {
 	users := ad.engine.Users()
-	if _, known := users.Get(name); !known {
+	user, known := users.Get(name)
+	if !known {
 		return nil, fault.Protocol("user %q: %v", name, model.ErrUserUnknown)
 	}
 	for hash, t := range users.Tokens() {
 		if t.User == name && !system.IsRevoked(t.Expires) {
-			list = append(list, userToken{t, hash})
+			list = append(list, userToken{t, hash, user.Role})
 		}
 	}
 	slices.SortFunc(list, func(a, b userToken) int { return cmp.Compare(a.Entry, b.Entry) })
@@ -139,12 +146,40 @@ func (c *caller) revokeUserToken(ctx context.Context, term raft.Term, name strin
 		return failed
 	}
 	found = slices.DeleteFunc(found, func(t userToken) bool {
-		return o.ID != "" && !strings.EqualFold(t.id(), o.ID) || o.Label != "" && t.Label != o.Label
+		return o.ID != "" && !strings.EqualFold(t.id(), o.ID) || o.Label != "" && t.Label != o.Label ||
+			o.Role != "" && !t.hasRole(o.Role)
 	})
 	if len(found) != 1 { // the id may be a pasted secret, so the error does not contain it
 		return fault.Protocol("%s has %d tokens with this id or label, and none was revoked: "+
 			"`rsqld user tokens %[1]s` shows the ids", name, len(found))
 	}
 	_, failed = c.proposeUser(ctx, term, system.Revocation(name, found[0].hash))
+	return failed
+}
+
+// revokeRole revokes the credentials of a user that grant a role. Certificates have the role of their user, and only
+// the revocation of everything ends them.
+func (c *caller) revokeRole(ctx context.Context, term raft.Term, name, role string) *fault.Error {
+	all, failed := c.admin.tokensOf(name)
+	if failed != nil {
+		return failed
+	}
+	found := slices.DeleteFunc(slices.Clone(all), func(t userToken) bool { return !t.hasRole(role) })
+	user, _ := c.admin.engine.Users().Get(name)
+	switch isUserRole := uint32(user.Role) == storedRole(role); {
+	case isUserRole && len(found) == len(all):
+		everything := &commandpb.SetUser{Action: commandpb.SetUser_ACTION_REVOKE, User: &commandpb.User{Name: name}}
+		_, failed = c.proposeUser(ctx, term, everything)
+	case isUserRole && user.Certified >= user.Since:
+		failed = fault.Protocol("%s has certificates with the role %s, which end only together with all tokens, and "+
+			"nothing was revoked: omit the role, or revoke single tokens by their ids", name, role)
+	case len(found) == 0:
+		failed = fault.Protocol("%s has no token with the role %s, and nothing was revoked: "+
+			"`rsqld user tokens %[1]s` lists them", name, role)
+	default:
+		for i := 0; failed == nil && i < len(found); i++ {
+			_, failed = c.proposeUser(ctx, term, system.Revocation(name, found[i].hash))
+		}
+	}
 	return failed
 }

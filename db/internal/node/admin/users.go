@@ -63,6 +63,9 @@ func (c *caller) user(ctx context.Context, term raft.Term, args []string) (*sess
 		if o.SelectsToken() {
 			return &session.Table{}, c.revokeUserToken(ctx, term, name, o)
 		}
+		if o.Role != "" {
+			return &session.Table{}, c.revokeRole(ctx, term, name, o.Role)
+		}
 		change.Action = commandpb.SetUser_ACTION_REVOKE
 	case "remove":
 		change.Action = commandpb.SetUser_ACTION_REMOVE

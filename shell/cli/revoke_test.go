@@ -1,0 +1,39 @@
+package cli
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestRevokeRole(t *testing.T) {
+	o := newOperator(t, 0)
+	issue := func(line string) string {
+		token, _ := o.must(line)
+		return "--token " + strings.TrimSpace(token)
+	}
+	expect := func(code int, credentials ...string) {
+		t.Helper()
+		for _, credential := range credentials {
+			o.command(`sql -c "select 1" `+credential).output(t, code)
+		}
+	}
+	const valid, revoked = 0, 2
+	admin, writer := issue("user add ann --role admin"), issue("user token ann --role write")
+	readers := []string{issue("user token ann --role read"), issue("user token ann --role read")}
+	o.must("user revoke ann --role read")
+	expect(revoked, readers...)
+	mustContain(t, o.command("user revoke ann --role read").output(t, 1), "no token with the role read")
+	expect(valid, admin, writer)
+	o.must("user revoke ann --role admin")
+	expect(revoked, admin)
+
+	file := filepath.Join(t.TempDir(), "ann.pem")
+	o.must("user token ann -o " + file)
+	mustContain(t, o.command("user revoke ann --role admin").output(t, 1), "has certificates")
+	expect(valid, writer)
+	o.must("user revoke ann --role write")
+	expect(valid, "--cred "+file)
+	o.must("user revoke ann --role admin")
+	expect(revoked, writer, "--cred "+file)
+}
