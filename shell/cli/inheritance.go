@@ -7,6 +7,7 @@ import (
 	"maps"
 	"strings"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/shell/repl"
 )
@@ -15,8 +16,7 @@ import (
 // replace the whole variable, and expect the database default. Where the wrong choice would destroy rows, the command
 // must therefore name its database.
 
-// inheritance says what a command may do with a database that only a replaced RSQLD_ADDR selects, by its path or by a
-// bound user.
+// inheritance says what a command may do with a database that only a replaced RSQLD_ADDR selects.
 type inheritance int
 
 const (
@@ -55,9 +55,16 @@ func (t *target) dropInherited() {
 }
 
 // guard restricts a session whose database is inherited. For a restore, it fails at once and closes the session.
-func (t target) guard(client repl.Client) (repl.Client, error) {
+func (t target) guard(ctx context.Context, client repl.Client) (repl.Client, error) {
 	session, is := client.(repl.Session)
 	if !is || t.inherited == notInherited || session.Database() == "" || session.Database() == driver.DefaultDatabase {
+		return client, nil
+	}
+	me, err := control.New(session.Control).WhoAmI(ctx)
+	if err != nil {
+		return nil, errors.Join(err, client.Close())
+	}
+	if me.Database != "" { // the user has no other database
 		return client, nil
 	}
 	guarded := inheritedSession{session, t.inherited}

@@ -26,23 +26,27 @@ func TestInheritedDatabase(t *testing.T) {
 	}
 	const refusal = "only RSQLD_ADDR selects the database shop"
 	byPath := address + "/shop"
-	for _, variable := range []string{byPath, strings.TrimSpace(token) + "@" + address} {
-		for line, code := range map[string]int{
-			"restore --yes " + file + host:                            2,
-			"restore --yes " + file + dsn:                             2,
-			`sql -c ".restore --yes '` + file + `'"` + host:           1,
-			`sql -c "delete from t"` + dsn:                            1,
-			`sql -c "begin; delete from t returning x; commit"` + dsn: 1,
-			`sql -c ".import '` + rows + `' t"` + dsn:                 1,
-			"sql -f " + dump + dsn:                                    1,
-		} {
-			mustContain(t, command(variable, line).output(t, code), refusal)
-		}
-		command(variable, "sql -c begin"+readName+" -c commit"+dsn).expect(t, 0, "shop\n", "")
-		command(variable, `sql -c "savepoint s"`+readName+` -c "release s"`+dsn).expect(t, 0, "shop\n", "")
-		for _, flags := range []string{"", host, dsn + "/shop", dsn + " --database shop", dsn + ` -c ".use shop"`} {
-			command(variable, "sql"+flags+` -c "update t set x = x returning x"`).expect(t, 0, "shop\n", "")
-		}
+	for line, code := range map[string]int{
+		"restore --yes " + file + host:                            2,
+		"restore --yes " + file + dsn:                             2,
+		`sql -c ".restore --yes '` + file + `'"` + host:           1,
+		`sql -c "delete from t"` + dsn:                            1,
+		`sql -c "begin; delete from t returning x; commit"` + dsn: 1,
+		`sql -c ".import '` + rows + `' t"` + dsn:                 1,
+		"sql -f " + dump + dsn:                                    1,
+	} {
+		mustContain(t, command(byPath, line).output(t, code), refusal)
+	}
+	command(byPath, "sql -c begin"+readName+" -c commit"+dsn).expect(t, 0, "shop\n", "")
+	command(byPath, `sql -c "savepoint s"`+readName+` -c "release s"`+dsn).expect(t, 0, "shop\n", "")
+	for _, flags := range []string{"", host, dsn + "/shop", dsn + " --database shop", dsn + ` -c ".use shop"`} {
+		command(byPath, "sql"+flags+` -c "update t set x = x returning x"`).expect(t, 0, "shop\n", "")
+	}
+
+	// A tenant has no other database.
+	tenant, own := strings.TrimSpace(token)+"@"+address, filepath.Join(dir, "shop.sqlite")
+	for _, line := range []string{"backup " + own, `sql -c "delete from t"` + dsn, "restore --yes " + own + host} {
+		command(tenant, line).output(t, 0)
 	}
 
 	for into, want := range map[string]string{"": refusal, "copy": "<nil>"} {

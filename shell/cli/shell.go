@@ -50,7 +50,7 @@ func offerNodes(shell *repl.Shell, c cluster, t target) {
 	shell.Connect = func(ctx context.Context, database, address string) (repl.Client, error) {
 		client, err := nodes.move(ctx, database, address)
 		if _, isGuarded := shell.Client.(inheritedSession); isGuarded && err == nil {
-			return t.guard(client)
+			return t.guard(ctx, client)
 		}
 		return client, err
 	}

@@ -142,7 +142,7 @@ func (e *Environment) dial(ctx context.Context, t target) (cluster, repl.Client,
 	if t.login != "" {
 		e.keepHosts(t.login)
 	}
-	if client, err = t.guard(client); err != nil {
+	if client, err = t.guard(ctx, client); err != nil {
 		return nil, nil, errors.Join(err, cluster.Close())
 	}
 	return cluster, client, nil
