@@ -57,7 +57,7 @@ var drillSteps = []drillStep{
 
 // The sizes of the pools in the drill, and the time in which the steady user is served.
 const (
-	drillReaders  = 24
+	drillReaders  = 20
 	drillFeeds    = 6
 	drillSessions = 300
 	drillTempMiB  = 32
@@ -256,7 +256,7 @@ const manyRows = "with recursive c(i) as (select 1 union all select i + 1 from c
 
 // takeReaders occupies all readers, with as many transactions as possible and with results that are not read.
 func (d *drill) takeReaders(of *driver.Connector) {
-	for range 3 * drillReaders / 4 {
+	for range drillReaders {
 		d.must("a snapshot of the neighbour", d.session(of).BeginTransaction(d.ctx, driver.TxOptions{ReadOnly: true}))
 	}
 	for range drillReaders / 4 {
@@ -444,7 +444,7 @@ func (d *drill) writeEndlessly() {
 }
 
 func (d *drill) useUpTurns() {
-	d.keepBusy(drillReaders, func() driver.Request { return driver.Request{SQL: endless} })
+	d.keepBusy(5*drillReaders/4, func() driver.Request { return driver.Request{SQL: endless} })
 	conn := d.session(d.blog)
 	for range 10 {
 		expect(d, conn, driver.Request{SQL: "with recursive c(x) as (select 1 union all select x + 1 from c limit 10000) select sum(x) from c"}, "[[50005000]]")

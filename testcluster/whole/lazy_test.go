@@ -51,6 +51,19 @@ func TestSnapshotsLeaveReaders(t *testing.T) {
 	})
 }
 
+// TestSnapshotsGetAllReaders proves that a node serves as many transactions at once as its limit says.
+func TestSnapshotsGetAllReaders(t *testing.T) {
+	t.Parallel()
+	const readers = 8
+	Run(t, Options{Configure: func(_ int, config *db.Config) { config.MaxReaders = readers }}, func(c *Cluster) {
+		for range readers {
+			client := c.ClientWith(driver.Config{TxLock: driver.TxLockLazy}, c.Leader().number)
+			c.must(errors.Join(client.Exec("begin"), client.Exec("select 1")))
+			defer func() { c.must(client.Exec("commit")) }()
+		}
+	})
+}
+
 // TestLazyWriteSeesPendingCommit proves that a commit that is still being replicated counts as a write after a
 // read that the driver cannot repeat.
 func TestLazyWriteSeesPendingCommit(t *testing.T) {

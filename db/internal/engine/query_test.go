@@ -93,7 +93,7 @@ func TestReaderTimeout(t *testing.T) {
 // readers, and one more waits and says for what.
 func TestSlowClientsDoNotStopOthers(t *testing.T) {
 	t.Parallel()
-	e := openEngine(t, Config{MaxReaders: 6})
+	e := openEngine(t, Config{MaxReaders: 5}) // and a quarter
 	release := make(chan struct{})
 	var slow, inSink sync.WaitGroup
 	for range 5 {

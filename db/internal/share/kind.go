@@ -14,7 +14,7 @@ type Kind struct {
 var (
 	Readers = &Kind{"readers", "concurrent reads", "sql.max_readers", func(size int64) (int64, int64) { return 4, size }}
 	// Snapshots are the part of the readers that transactions may keep.
-	Snapshots = &Kind{"snapshots", "readers for read-only transactions", "three quarters of sql.max_readers",
+	Snapshots = &Kind{"snapshots", "readers for read-only transactions", "sql.max_readers",
 		func(size int64) (int64, int64) { return 3, size }}
 	// Turns have no reserve, which would take the core of the applier. They last milliseconds, so their rotation is the share.
 	Turns            = &Kind{"turns", "turns to compute", "", func(int64) (int64, int64) { return 0, 0 }}

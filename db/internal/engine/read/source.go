@@ -64,19 +64,20 @@ type Limits struct {
 	lastCore lastCore
 }
 
-// NewLimits returns the limits for so many open reads and bytes of temporary files.
+// NewLimits returns the limits for so many open reads and bytes of temporary files. Transactions may keep all these
+// readers, so there is a further quarter for single reads.
 func NewLimits(maxReaders int, maxTempBytes int64, d *files.Disk, m *memory.Budget, timeout time.Duration) *Limits {
 	spareCores := int64(max(1, cores()-1))
 	// A processor of the runtime must remain, or the node would notice the network only every 10 ms.
 	turns := int64(max(1, min(runtime.NumCPU(), runtime.GOMAXPROCS(0)-1)))
 	return &Limits{
-		Slots: share.New(share.Readers, int64(maxReaders)),
+		Slots: share.New(share.Readers, int64(maxReaders+(maxReaders+2)/4)),
 		Turns: share.New(share.Turns, turns),
 		Short: share.New(share.Compilations, int64(2*cores())),
 		Long:  share.New(share.LongCompilations, spareCores),
 		Temp:  share.New(share.TemporarySpace, maxTempBytes),
 		Disk:  d, Memory: m, Timeout: timeout,
-		Snapshots: share.New(share.Snapshots, int64(max(1, 3*maxReaders/4))),
+		Snapshots: share.New(share.Snapshots, int64(maxReaders)),
 		lastCore:  lastCore{turns: turns - spareCores},
 	}
 }
