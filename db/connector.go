@@ -1,7 +1,10 @@
 package db
 
 import (
+	"context"
 	"net"
+	"sync"
+	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/internal/node/session"
@@ -29,11 +32,26 @@ func (n *Node) Connector() *driver.Connector {
 // ConnectorWith is Connector with a configuration. It ignores the fields Addresses, Credential, Cred, Target and
 // Spread. With a Token, the sessions have the rights of its user. Errors wrap [driver.ErrConfig].
 func (n *Node) ConnectorWith(config driver.Config) (*driver.Connector, error) {
-	config.AwaitStart = n.AwaitStart
+	config.AwaitStart = n.loggedStart()
 	return driver.NewLocalConnector(n.Address(), config, func() (driver.Stream, error) {
 		who := identity.Principal{Name: localClient, Role: identity.RoleAdmin}
 		return n.sessions.OpenLocal(session.Local{Principal: who, Remote: n.Address()})
 	})
+}
+
+// silentWait is how long statements wait for the start of the node before it logs the reason.
+const silentWait = 2 * time.Second
+
+// loggedStart returns AwaitStart with one warning, because a program without deadlines would only seem to hang.
+func (n *Node) loggedStart() func(context.Context) error {
+	warn := sync.OnceFunc(func() {
+		n.log.Warn("reads and writes wait until this node has caught up with its cluster: start a majority of the "+
+			"voters, give statements a deadline, or read at level local", "node", n.self.Node)
+	})
+	return func(ctx context.Context) error {
+		defer time.AfterFunc(silentWait, warn).Stop()
+		return n.AwaitStart(ctx)
+	}
 }
 
 // ClientConnector returns a Connector for a client that is connected to this process by another protocol, such as HTTP.
