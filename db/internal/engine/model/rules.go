@@ -148,6 +148,13 @@ const (
 	expiringLearners Rule = 7
 	// changesWithLike: under PRAGMA like_blobs, a write with LIKE or GLOB sees the changes() of the statement before it.
 	changesWithLike Rule = 7
+	// CheckedRebuilds: a transaction fails if a rebuild has lost referring rows or hidden a violation of any key, see
+	// writer/migration.go. The name of a copy suffices to recognize it.
+	CheckedRebuilds Rule = 7
+	// EmptyCopies: CopiedColumns permits a statement that copies no row.
+	EmptyCopies Rule = 7
+	// SearchedSeries: generate_series uses the conditions and the order of a query, and DROP ... IF EXISTS ignores it.
+	SearchedSeries Rule = 7
 )
 
 // SettingRules contains the settings that earlier execution versions do not have. Their programs cannot open a database

@@ -45,8 +45,16 @@ type Analysis struct {
 	alteredTable, alteredIn string
 	// droppedTable is the name of the table of the main database that the statement drops, unless it is virtual.
 	droppedTable string
-	// Rebuilt is its folded name if the statement must run without foreign keys.
+	// Rebuilt is the folded name of the dropped or renamed table if the statement must run without foreign keys.
 	Rebuilt string
+	// DefersDrop reports that a DROP TABLE must run with deferred keys, and that SQLite miscounts its violations.
+	DefersDrop bool
+	// Renamed is set if the statement renames a table of the main database.
+	Renamed Renaming
+	// ForgetsViolations reports whether the statement turns PRAGMA defer_foreign_keys off while keys are violated.
+	ForgetsViolations bool
+	// IfCopying is the error of an INSERT ... SELECT unless it changes no row, or nil.
+	IfCopying error
 	// createsIndex reports whether the statement creates an index.
 	createsIndex bool
 	// createsTrigger reports whether it creates a trigger without the word TEMP.
@@ -100,7 +108,7 @@ type Analysis struct {
 // PRAGMAs take effect when they are compiled.
 func (f *Analysis) Uncacheable() bool {
 	return f.Refusal != nil || f.readOnly != nil || f.Schema || f.readsSchema || f.IsAlter || f.defersForeignKeys ||
-		f.pragma != pragmaNone || f.CreatedTable != "" || len(f.numberedColumns) > 0
+		f.pragma != pragmaNone || f.CreatedTable != "" || len(f.numberedColumns) > 0 || f.IfCopying != nil
 }
 
 // authorize implements the policy as an authorizer of SQLite (sqlite.org/c3ref/set_authorizer.html). It denies an

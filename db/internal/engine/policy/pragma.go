@@ -211,7 +211,7 @@ func (f *Analysis) checkForeignKeyPragma(name string, a sqlite.Action) *model.Po
 		return model.NotSupported("pragma defer_foreign_keys="+a.Arg2+" while foreign keys are violated",
 			"SQLite would commit the violations; mend them first, or roll back")
 	case name == "defer_foreign_keys":
-		f.defersForeignKeys = on
+		f.defersForeignKeys, f.ForgetsViolations = on, !on && f.violated
 	}
 	return nil
 }

@@ -104,6 +104,9 @@ func (p *Preparer) prepare(text string) (stmt *sqlite.Stmt, rest string, err err
 	if err == nil && p.Analysis.droppedTable != "" {
 		stmt, err = p.keepReferences(stmt)
 	}
+	if err == nil && p.Analysis.IsAlter {
+		p.noteRenaming(text)
+	}
 	if err == nil {
 		stmt, err = p.substitute(stmt, text[:len(text)-len(rest)])
 	}
@@ -164,8 +167,19 @@ func (p *Preparer) prepareFirst(text string) (stmt *sqlite.Stmt, rest string, er
 		prepare = p.Conn.Cached
 	}
 	stmt, rest, err = prepare(statement)
+	if err != nil {
+		if isAbsent, failed := p.dropsAbsentSeries(statement); failed != nil {
+			return nil, "", failed
+		} else if isAbsent {
+			p.Analysis.Schema = true
+			stmt, rest, err = p.Conn.Prepare(dropNothing)
+		}
+	}
 	if stmt != nil && isUnchecked {
-		if err := p.checkCopiedNames(statement); err != nil {
+		err := p.checkCopiedNames(statement)
+		if model.SQLiteCode(err) == sqlite.CodeError && model.EmptyCopies.In(p.Analysis.version) {
+			p.Analysis.IfCopying = err
+		} else if err != nil {
 			_ = stmt.Finalize() // it has not run, and must not reach the cache
 			return nil, "", err
 		}

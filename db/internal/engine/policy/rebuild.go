@@ -3,6 +3,7 @@ package policy
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -13,19 +14,19 @@ import (
 // off. Otherwise the DROP TABLE executes the ON DELETE actions of all referring rows, although their parents live on.
 // Each statement may come from another session, so only the database can show a rebuild: the table has a copy.
 //
-// Such a DROP TABLE runs without foreign keys, unless the session has asked for them. The writer then compares the
-// orphans at the end of the transaction with those from before.
+// Such a DROP TABLE runs without foreign keys, unless the session has asked for them. The writer checks the outcome at
+// the end of the transaction.
 
 // keepReferences replaces a prepared DROP TABLE by one without foreign keys if it belongs to a rebuild. EXPLAIN shows
 // this too.
 func (p *Preparer) keepReferences(stmt *sqlite.Stmt) (*sqlite.Stmt, error) {
-	if !model.KeptReferences.In(p.Analysis.version) || !p.hasKeysByDefault() {
+	if !model.KeptReferences.In(p.Analysis.version) || !p.HasKeysByDefault() {
 		return stmt, nil
 	}
 	defer model.Suspend(p.Conn).Resume()
 	d := p.newDrop()
-	keeps, err := d.keepsReferences()
-	if err == nil && !keeps {
+	keys, err := d.chooseKeys()
+	if err == nil && keys == enforcedKeys {
 		return stmt, nil
 	}
 	text := stmt.SQL()
@@ -33,9 +34,66 @@ func (p *Preparer) keepReferences(stmt *sqlite.Stmt) (*sqlite.Stmt, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.Analysis.Rebuilt = d.table.name
+	if keys == deferredKeys {
+		defer p.Conn.SetDeferForeignKeys(p.Conn.DeferForeignKeys())
+		p.Conn.SetDeferForeignKeys(true)
+		p.Conn.SetForeignKeys(true)
+		p.Analysis.DefersDrop = !sqltext.First(text).Is("explain")
+	} else {
+		p.Analysis.Rebuilt = d.table.name
+	}
 	stmt, _, err = p.Conn.Prepare(text)
 	return stmt, err
+}
+
+// Renaming contains the folded names of a table before and after ALTER TABLE.
+type Renaming struct{ From, To string }
+
+// noteRenaming follows the compilation of an ALTER TABLE. An older form of rebuild begins by moving the table aside,
+// under PRAGMA legacy_alter_table. Only without foreign keys do the references stay with its name.
+func (p *Preparer) noteRenaming(text string) {
+	f, s := &p.Analysis, sqltext.NewScanner(sqltext.Skip(text))
+	if !model.CheckedRebuilds.In(f.version) || f.alteredIn != "main" || !s.Take("alter") || !s.Take("table") {
+		return
+	}
+	_, from := qualifiedName(&s)
+	if !s.Take("rename") || !s.Take("to") {
+		return
+	}
+	_, to := qualifiedName(&s)
+	f.Renamed = Renaming{from, to}
+	if p.Conn.LegacyAlterTable() && p.HasKeysByDefault() && hasAffixes(to, from, oldAffixes) {
+		f.Rebuilt = from
+	}
+}
+
+// DroppedTable returns the folded name of the stored table of the main database that the statement drops, or "".
+func (f *Analysis) DroppedTable() string { return sqltext.FoldName(f.droppedTable) }
+
+// Lookalike returns the folded name of a table that resembles the one of a prepared DROP TABLE by its name or its rows,
+// or "".
+func (p *Preparer) Lookalike() (string, error) {
+	defer model.Suspend(p.Conn).Resume()
+	d := p.newDrop()
+	d.created = nil
+	copied, err := d.findNeededCopy()
+	return sqltext.FoldName(copied), err
+}
+
+// CheckLoneDrop refuses a DROP TABLE outside of a transaction that ends a rebuild whose beginning noteRenaming has
+// missed. The references have followed the table, and nothing will get its name again.
+func (p *Preparer) CheckLoneDrop() error {
+	f := &p.Analysis
+	if f.droppedTable == "" || f.Rebuilt == "" || !p.Conn.LegacyAlterTable() {
+		return nil
+	}
+	copied, err := p.Lookalike()
+	if err != nil || copied == "" || !strings.Contains(f.Rebuilt, copied) {
+		return err
+	}
+	return model.NotSupported(fmt.Sprintf("dropping %q while other tables refer to it instead of its copy %q",
+		f.Rebuilt, copied), "they would accept no more rows; drop the copy, give the table its former name, and "+
+		"repeat the migration after PRAGMA foreign_keys=off")
 }
 
 // CheckRebuild refuses the DROP TABLE of a rebuild in execution version 5, if it would change referring rows. It must
@@ -43,7 +101,7 @@ func (p *Preparer) keepReferences(stmt *sqlite.Stmt) (*sqlite.Stmt, error) {
 func (p *Preparer) CheckRebuild(stmt *sqlite.Stmt) error {
 	name, version := p.Analysis.droppedTable, p.Analysis.version
 	if name == "" || !model.GuardedRebuilds.In(version) || model.KeptReferences.In(version) ||
-		!p.hasKeysByDefault() || stmt.IsExplain() != 0 {
+		!p.HasKeysByDefault() || stmt.IsExplain() != 0 {
 		return nil
 	}
 	defer model.Suspend(p.Conn).Resume()
@@ -64,7 +122,8 @@ func (p *Preparer) CheckRebuild(stmt *sqlite.Stmt) error {
 		copied, child, model.ForeignKeysSetting("default"), sqltext.QuoteName(name)))
 }
 
-func (p *Preparer) hasKeysByDefault() bool {
+// HasKeysByDefault reports whether foreign keys are on although the session has not asked for them.
+func (p *Preparer) HasKeysByDefault() bool {
 	return p.Conn.ForeignKeys() && p.Conn.Switches()&sqlite.RequestedKeys == 0
 }
 
@@ -78,31 +137,54 @@ type drop struct {
 	conn    *sqlite.Conn
 	table   storedTable
 	created NewTables
+	// isChecked reports whether the rule CheckedRebuilds applies.
+	isChecked bool
 	// key is a column of the table to which rows refer. findChild sets it.
 	key string
 }
 
 func (p *Preparer) newDrop() drop {
-	table := storedTable{"main", sqltext.FoldName(p.Analysis.droppedTable)}
-	return drop{conn: p.Conn, table: table, created: p.NewTables}
+	return drop{
+		conn: p.Conn, table: storedTable{"main", p.Analysis.DroppedTable()}, created: p.NewTables,
+		isChecked: model.CheckedRebuilds.In(p.Analysis.version),
+	}
 }
 
-// keepsReferences reports whether the table must be dropped without foreign keys.
-func (d *drop) keepsReferences() (bool, error) {
-	if lost, err := d.hasLostParent(); err != nil || lost {
-		return lost, err
+// dropKeys says how a DROP TABLE treats foreign keys.
+type dropKeys int
+
+const (
+	enforcedKeys dropKeys = iota
+	ignoredKeys
+	deferredKeys // it executes their actions, and no violation makes it fail
+)
+
+func (d *drop) chooseKeys() (dropKeys, error) {
+	lost, err := d.hasLostParent()
+	if err != nil || lost && !d.isChecked {
+		return ignoredKeys, err
 	}
+	if copied, err := d.findNeededCopy(); err != nil || copied != "" {
+		return ignoredKeys, err
+	}
+	if lost {
+		return deferredKeys, nil
+	}
+	return enforcedKeys, nil
+}
+
+// findNeededCopy returns the result of findCopy if a row refers to the table, or else "".
+func (d *drop) findNeededCopy() (string, error) {
 	if child, err := d.findChild(effectiveKeys); err != nil || child == "" {
-		return false, err
+		return "", err
 	}
-	copied, err := d.findCopy()
-	return copied != "", err
+	return d.findCopy()
 }
 
 // hasLostParent reports whether rows of the table refer to one that was dropped without foreign keys. SQLite would
 // subtract them from its count of violations, to which they were never added, and fail.
 func (d *drop) hasLostParent() (bool, error) {
-	if counted, err := d.conn.DeferredFKs(); err != nil || counted != 0 {
+	if counted, err := d.conn.DeferredFKs(); err != nil || counted != 0 && !d.isChecked {
 		return false, err
 	}
 	keys, err := d.query(`SELECT group_concat(format('"%w" NOT NULL', "from"), ' AND ')

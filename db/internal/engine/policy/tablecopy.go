@@ -75,7 +75,7 @@ func (d *drop) isCopy(other storedTable, columns []string) (bool, error) {
 	sameCount := fmt.Sprintf("(SELECT count(*) FROM %s) = (SELECT count(*) FROM %s)", d.table, other)
 	named := hasAffixes(other.name, d.table.name, newAffixes) || hasAffixes(d.table.name, other.name, oldAffixes)
 	switch fresh := d.created[other.name] && !d.created[d.table.name]; {
-	case named && (similar || slices.Contains(shared, d.key)):
+	case named && (d.isChecked || similar || slices.Contains(shared, d.key)):
 		return true, nil
 	case fresh && similar:
 		return d.holds("EXISTS (SELECT 1 FROM %s)", other)

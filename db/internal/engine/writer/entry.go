@@ -67,6 +67,8 @@ func (w *Writer) judged(index raft.Index, c *commandpb.Command) (*model.Result, 
 // run executes a command. If it fails, endEntry must undo its changes.
 func (w *Writer) run(index raft.Index, c *commandpb.Command, b model.Budget) (*model.Result, error) {
 	w.left, w.Preparer.NewTables = connChanges{}, nil
+	w.migration.reset()
+	defer w.migration.reset() // it refers to the memory of the command
 	if c.GetScript() == nil { // a script opens the savepoint itself if it needs one
 		if err := w.openSavepoint(); err != nil {
 			return nil, err
@@ -214,6 +216,11 @@ func (w *Writer) CheckForeignKeys() error {
 	if err != nil {
 		return err
 	}
+	if violated != 0 && w.migration.census != nil {
+		if now, err := w.countOrphans(""); err != nil || w.migration.census.permits(now) {
+			return err
+		}
+	}
 	if violated != 0 {
 		return foreignKeyError("")
 	}
@@ -234,8 +241,6 @@ func (w *Writer) unforeseenError(r *model.Result) error {
 
 // connChanges describes the changes of an entry to the state of the connection.
 type connChanges struct {
-	// orphans contains the number of orphans that each rebuilt table had, by its folded name.
-	orphans map[string]int64
 	// savepoint reports whether the savepoint of the entry was opened.
 	savepoint bool
 	// unprotected reports whether no savepoint can undo the entry.

@@ -11,6 +11,39 @@ import (
 
 // execute runs a statement under the limits of the cluster and returns the number of changed rows.
 func (w *Writer) execute(stmt *sqlite.Stmt, steps func() error) (changed int64, err error) {
+	if refusal := w.Preparer.Analysis.IfCopying; refusal != nil {
+		return 0, w.executeIfEmpty(stmt, steps, refusal)
+	}
+	return w.executeChecked(stmt, steps)
+}
+
+// executeIfEmpty runs a statement that must not store a row. If it tries to, it is undone and fails with refusal.
+func (w *Writer) executeIfEmpty(stmt *sqlite.Stmt, steps func() error, refusal error) error {
+	move := func(verb sqltext.SavepointVerb) {
+		if err := w.MoveSavepoint(sqltext.Savepoint{Verb: verb, Name: model.InternalPrefix + "_copy"}); err != nil {
+			if model.Deterministic(err) {
+				err = refusal
+			}
+			w.meter.fail(err) // the whole entry or transaction is undone instead
+		}
+	}
+	move(sqltext.SetSavepoint)
+	before := w.Conn.Counters()
+	_, err := w.executeChecked(stmt, steps)
+	if w.meter.breach != nil || w.Conn.Autocommit() || err != nil && !model.Deterministic(err) {
+		return err
+	}
+	if err != nil || w.Conn.TotalChanges() != before.TotalChanges {
+		err = refusal
+		move(sqltext.RollbackTo)
+		w.Conn.SetCounters(before)
+	}
+	move(sqltext.ReleaseSavepoint)
+	return cmp.Or(w.meter.breach, err)
+}
+
+// executeChecked runs a statement between the checks that need the database.
+func (w *Writer) executeChecked(stmt *sqlite.Stmt, steps func() error) (changed int64, err error) {
 	w.rebuilds, err = w.Preparer.PrepareAlteration(stmt)
 	if err == nil {
 		err = w.Preparer.CheckVectorIndex(stmt)
@@ -21,9 +54,9 @@ func (w *Writer) execute(stmt *sqlite.Stmt, steps func() error) (changed int64, 
 	if err == nil {
 		err = w.Preparer.CheckRebuild(stmt)
 	}
-	rebuilt := w.Preparer.Analysis.Rebuilt
-	if err == nil && rebuilt != "" {
-		err = w.noteOrphans(rebuilt)
+	var dropping *cascade
+	if err == nil {
+		dropping, err = w.beforeMigrationStep(stmt)
 	}
 	if err == nil {
 		w.shadows, err = w.Preparer.BeginShadowCheck(stmt)
@@ -33,9 +66,13 @@ func (w *Writer) execute(stmt *sqlite.Stmt, steps func() error) (changed int64, 
 	}
 	// SQLite may compile the DROP TABLE of a rebuild again. A key to a new shadow table could make the module report
 	// corruption before inspect refuses the key.
-	if rebuilt != "" || w.shadows != nil && w.Preparer.Analysis.CreatesVirtual {
+	if w.Preparer.Analysis.Rebuilt != "" || w.shadows != nil && w.Preparer.Analysis.CreatesVirtual {
 		defer w.Conn.SetForeignKeys(w.Conn.ForeignKeys())
 		w.Conn.SetForeignKeys(false)
+	}
+	if w.Preparer.Analysis.DefersDrop {
+		defer w.Conn.SetDeferForeignKeys(w.Conn.DeferForeignKeys())
+		w.Conn.SetDeferForeignKeys(true)
 	}
 	before, schema := w.Conn.TotalChanges(), w.Conn.SchemaStamp()
 	mark, version := w.changes.mark(), w.changes.schemaVersion(w.Preparer)
@@ -54,6 +91,9 @@ func (w *Writer) execute(stmt *sqlite.Stmt, steps func() error) (changed int64, 
 	w.schemaChanged = w.schemaChanged || w.left.schema
 	if err == nil {
 		w.changes.recordSchema(w.Preparer, stmt, version)
+		if w.meter.breach == nil {
+			w.meter.fail(w.afterMigrationStep(dropping)) // the statement cannot be undone alone
+		}
 	} else if stmt.HasJournal() && !stmt.KeepsChanges() { // otherwise the recorded changes remain in the transaction
 		w.changes.undo(mark)
 	}

@@ -15,42 +15,141 @@ import (
 // An orphan is a row whose foreign key has no parent. SQLite does not count those of a table that a rebuild drops, see
 // policy/rebuild.go, so the writer does. As in SQLite, those from before the transaction do not make it fail.
 
-// noteOrphans precedes a DROP TABLE without foreign keys.
-func (w *Writer) noteOrphans(parent string) (err error) {
-	if _, isNoted := w.left.orphans[parent]; isNoted {
+// rebuiltTable is the folded name of a table, with the number of its orphans before the rebuild.
+type rebuiltTable struct {
+	name    string
+	orphans int64
+}
+
+func (m *migration) isRebuilt(table string) bool {
+	return slices.ContainsFunc(m.rebuilt, func(t rebuiltTable) bool { return t.name == table })
+}
+
+// noteRebuilt precedes a statement that takes its name from a table without foreign keys. It ignores an empty name.
+func (w *Writer) noteRebuilt(parent string) error {
+	if parent == "" || w.migration.isRebuilt(parent) {
 		return nil
 	}
-	if w.left.orphans == nil {
-		w.left.orphans = make(map[string]int64)
-	}
-	w.left.orphans[parent], _, err = w.countOrphans(parent)
+	found, err := w.countOrphans(parent)
+	w.migration.rebuilt = append(w.migration.rebuilt, rebuiltTable{parent, found[parent].count})
 	return err
 }
 
 // noteCreation follows a change of the schema. A table that a rebuild creates again is not new.
 func (w *Writer) noteCreation(f *policy.Analysis) {
-	if _, isRebuilt := w.left.orphans[sqltext.FoldName(f.CreatedTable)]; !isRebuilt {
+	if !w.migration.isRebuilt(sqltext.FoldName(f.CreatedTable)) {
 		w.Preparer.NewTables.Add(f)
 	}
 }
 
-// checkOrphans returns an error if the rebuilds of a transaction have left new orphans.
-func (w *Writer) checkOrphans() error {
-	if len(w.left.orphans) == 0 {
+// A census contains the orphans of all keys. SQLite has one count of violations for all of them. It subtracts the
+// children of a rebuilt table when their parents return, although it has never added them. So from the first rebuild
+// on, only the rows tell whether any key is violated.
+type census struct {
+	// found contains the orphans by the folded name of their parent.
+	found map[string]orphans
+	// old is the number of those that the transaction has not made itself.
+	old int64
+}
+
+// orphans is a number of orphans, and a table that has some of them.
+type orphans struct {
+	count int64
+	child string
+}
+
+func total(found map[string]orphans) (n int64) {
+	for _, o := range found {
+		n += o.count
+	}
+	return n
+}
+
+// takeCensus precedes a write with foreign keys. It counts the orphans if SQLite's count may become wrong.
+func (w *Writer) takeCensus() error {
+	f, m := &w.Preparer.Analysis, &w.migration
+	parent := f.Rebuilt
+	if f.DefersDrop {
+		parent = f.DroppedTable()
+	}
+	if m.census != nil || parent == "" && len(m.rebuilt) == 0 {
+		return w.noteRebuilt(parent)
+	}
+	pending, err := w.Conn.DeferredFKs()
+	if err != nil {
+		return err
+	}
+	found, err := w.countOrphans("")
+	if err != nil {
+		return err
+	}
+	m.census = &census{found, max(0, total(found)-int64(max(0, pending)))}
+	if parent != "" && !m.isRebuilt(parent) {
+		m.rebuilt = append(m.rebuilt, rebuiltTable{parent, found[parent].count})
+	}
+	return nil
+}
+
+// after returns the census for the names after a renaming, which the orphans of the table may follow.
+func (c census) after(r policy.Renaming) *census {
+	c.found = maps.Clone(c.found)
+	c.found[r.To] = orphans{count: c.found[r.To].count + c.found[r.From].count}
+	return &c
+}
+
+// permits reports whether the transaction has added no orphans.
+func (c *census) permits(now map[string]orphans) bool {
+	for parent, o := range now {
+		if o.count > c.found[parent].count {
+			return false
+		}
+	}
+	return total(now) <= c.old
+}
+
+// settleCensus lets SQLite count the violations again, from 0, if there are none.
+func (w *Writer) settleCensus() error {
+	if w.migration.census == nil {
 		return nil
 	}
-	for _, parent := range slices.Sorted(maps.Keys(w.left.orphans)) {
-		count, child, err := w.countOrphans(parent)
+	now, err := w.countOrphans("")
+	if err == nil && w.migration.census.permits(now) {
+		w.migration.census = nil
+		w.Conn.ClearDeferredFKs()
+	}
+	return err
+}
+
+// checkOrphans returns an error if a transaction with rebuilds has left new orphans.
+func (w *Writer) checkOrphans() (err error) {
+	m := &w.migration
+	var now map[string]orphans
+	if m.census != nil {
+		now, err = w.countOrphans("")
+	}
+	slices.SortFunc(m.rebuilt, func(a, b rebuiltTable) int { return cmp.Compare(a.name, b.name) })
+	for _, parent := range m.rebuilt {
+		if m.census == nil {
+			now, err = w.countOrphans(parent.name)
+		}
 		if err != nil {
 			return err
 		}
-		if count > w.left.orphans[parent] {
+		if o := now[parent.name]; o.count > parent.orphans {
 			return foreignKeyError(fmt.Sprintf(": rows of %s have lost their parents in the dropped table %s, so the "+
 				"transaction was rolled back; give its name to a copy with these parents, delete the referring rows "+
 				"first, or begin the session with PRAGMA foreign_keys=on (for ON DELETE actions) or off (to keep them)",
-				sqltext.QuoteName(child), sqltext.QuoteName(parent)))
+				sqltext.QuoteName(o.child), sqltext.QuoteName(parent.name)))
 		}
 	}
+	if m.census == nil {
+		return nil
+	}
+	if !m.census.permits(now) {
+		return foreignKeyError(": a transaction with a table rebuild has left rows without parents, and was " +
+			"rolled back; PRAGMA foreign_key_check before its COMMIT lists them")
+	}
+	w.Conn.ClearDeferredFKs()
 	return nil
 }
 
@@ -62,38 +161,43 @@ func foreignKeyError(details string) error {
 	}
 }
 
-// orphanQueries returns, for each foreign key to the table ?1, its table and a query that counts its orphans. All
-// referring rows count if the parent or one of its columns is missing. The unary plus leaves affinity and collation to
-// the parent.
+// orphanQueries returns, for each foreign key to the table ?1, or to any if that is empty, its table, a query that
+// counts its orphans, and its parent. All referring rows count if the parent or one of its columns is missing. The
+// unary plus leaves affinity and collation to the parent.
 //
 // PRAGMA foreign_key_check would fail without a unique index, which some tools create only after their transaction.
 const orphanQueries = `SELECT s.name, format('SELECT count(*) FROM main."%w" AS c %s %s', s.name,
 		iif(count(p.name) < count(*), 'WHERE', format(
 			'LEFT JOIN main."%w" AS p ON (%s) = (%s) WHERE p."%w" IS NULL AND',
-			?1, group_concat(format('p."%w"', p.name)), group_concat(format('+c."%w"', k."from")), min(p.name))),
-		group_concat(format('c."%w" NOT NULL', k."from"), ' AND '))
+			lower(k."table"), group_concat(format('p."%w"', p.name)),
+			group_concat(format('+c."%w"', k."from")), min(p.name))),
+		group_concat(format('c."%w" NOT NULL', k."from"), ' AND ')), lower(k."table")
 	FROM main.sqlite_schema AS s CROSS JOIN builtin.pragma_foreign_key_list(s.name, 'main') AS k
 	LEFT JOIN builtin.pragma_table_xinfo(coalesce(
-			(SELECT name FROM main.sqlite_schema WHERE type = 'table' AND rootpage AND lower(name) = ?1), ''
+			(SELECT name FROM main.sqlite_schema WHERE type = 'table' AND rootpage AND lower(name) = lower(k."table")),
+			''
 		), 'main') AS p
 		ON iif(k."to" IS NULL, p.pk = k.seq + 1, lower(p.name) = lower(k."to"))
-	WHERE s.type = 'table' AND instr(lower(s.sql), 'references') AND lower(k."table") = ?1
+	WHERE s.type = 'table' AND instr(lower(s.sql), 'references') AND ?1 IN ('', lower(k."table"))
 	GROUP BY s.name, k.id ORDER BY s.name, k.id`
 
-// countOrphans returns the number of orphans that refer to a table, and a table that has some.
-func (w *Writer) countOrphans(parent string) (count int64, child string, err error) {
-	type key struct{ child, query string }
+// countOrphans returns the orphans that refer to a table, or to any table if its name is empty, by their parents.
+func (w *Writer) countOrphans(parent string) (map[string]orphans, error) {
+	type key struct{ child, query, parent string }
 	var keys []key
-	err = w.Preparer.QueryDefinitions(orphanQueries, func(row *sqlite.Stmt) error {
-		keys = append(keys, key{row.ColumnText(0), row.ColumnText(1)})
+	err := w.Preparer.QueryDefinitions(orphanQueries, func(row *sqlite.Stmt) error {
+		if !model.IsInternal(row.ColumnText(2)) {
+			keys = append(keys, key{row.ColumnText(0), row.ColumnText(1), row.ColumnText(2)})
+		}
 		return nil
 	}, parent)
+	found := make(map[string]orphans)
 	for i := 0; err == nil && i < len(keys); i++ {
-		err = w.runImplied(keys[i].query, func(row *sqlite.Stmt) {
-			if n := row.ColumnInt64(0); n > 0 {
-				count, child = count+n, cmp.Or(child, keys[i].child)
-			}
-		})
+		var n int64
+		n, err = w.count(keys[i].query)
+		if o := found[keys[i].parent]; n > 0 {
+			found[keys[i].parent] = orphans{o.count + n, cmp.Or(o.child, keys[i].child)}
+		}
 	}
-	return count, child, err
+	return found, err
 }

@@ -59,3 +59,15 @@ func TestQuotedTextsWithoutSource(t *testing.T) {
 	f.must(`create table t(a); insert into t select "a" where not exists (select 1 from t); insert into t values("a")`)
 	f.expect("select count(*) from t where a = 'a'", 2)
 }
+
+// A new database replays old migrations on empty tables.
+func TestCopiedNamesWithoutRows(t *testing.T) {
+	t.Parallel()
+	forVersions(t, 5, func(t *testing.T, f *fixture) {
+		f.must("create table old(id); create table t(id, slug)")
+		err := f.apply(f.request(`insert into t select "id", "slug" from old`)).Err
+		if (err != nil) != (f.State.Execution.Version == 6) {
+			t.Errorf("got %v", err)
+		}
+	})
+}

@@ -50,7 +50,6 @@ func TestRebuildGuard(t *testing.T) {
 		"new empty table":   {"", "create table x(id, name, boss)" + drop, false},
 		"new other table":   {"", "create table x(k); insert into x values(1), (2)" + drop, false},
 		"outdated backup":   {same("user_backup") + "update user set name = 'c' where id = 2", drop, false},
-		"unrelated new_":    {"create table new_user(mail)", drop, false},
 		"no referring rows": {same("new_user") + "delete from post", drop, false},
 		"DELETE first":      {same("new_user"), "delete from user" + drop, false},
 		"virtual table":     {"create virtual table x using fts5(id, name); insert into x values(1, 'a')", drop, false},
@@ -174,12 +173,23 @@ func contentOf(f *fixture, conn *sqlite.Conn) (content []string) {
 	}
 	f.check(model.Query(conn, "select name from sqlite_schema where type = 'table' and name > 'a' order by 1", add))
 	for _, table := range content {
-		f.check(model.Query(conn, "select * from "+table, add))
+		f.check(model.Query(conn, "select * from main."+table, add))
 	}
 	return content
 }
 
-// Only a session that has asked for foreign keys gets their actions in a rebuild.
+// From version 7 on, the name of a copy suffices.
+func TestNamedCopy(t *testing.T) {
+	t.Parallel()
+	for version, posts := range map[uint32]int64{5: 0, 6: 0, 7: 2} {
+		f := newFixture(t, version)
+		f.must(blog + "create table new_user(mail)")
+		f.must("drop table user")
+		f.expect("select count(*) from post", posts)
+	}
+}
+
+// Only a session that has asked for foreign keys gets their actions beside a copy.
 func TestRequestForKeys(t *testing.T) {
 	t.Parallel()
 	for values, posts := range map[string]int64{ // the first value is the default
@@ -193,7 +203,10 @@ func TestRequestForKeys(t *testing.T) {
 			for _, value := range strings.Fields(values)[1:] {
 				texts = append(texts, "pragma foreign_keys="+value)
 			}
-			f.must(append(texts, "drop table user; alter table new_user rename to user")...)
+			session := f.must(texts...).Session
+			drop := f.request("drop table user")
+			drop.SessionValues = session.Message()
+			f.check(f.apply(drop).Err)
 			f.expect("select count(*) from post", posts)
 		})
 	}

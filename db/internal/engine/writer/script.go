@@ -52,10 +52,11 @@ func (w *Writer) script(s *commandpb.Script, r *model.Result) (err error) {
 			"request or transaction; begin a transaction first, or create an ordinary object")
 	}
 	r.Statement, r.SQL = 0, ""
+	w.reportCascades(r)
 	if len(r.Statements) == 1 { // it is no transaction, and a later request completes its rebuild
 		return nil
 	}
-	return w.checkOrphans()
+	return w.checkMigration()
 }
 
 // scriptRun is an execution of a script.
@@ -88,6 +89,7 @@ func (x *scriptRun) text(text string, args model.Arguments) error {
 		if err != nil {
 			return err
 		}
+		x.migration.history = append(x.migration.history, x.result.SQL)
 		text = rest
 	}
 	return model.CheckAllTaken(&args)
@@ -112,6 +114,7 @@ func (x *scriptRun) next(text string, args *model.Arguments) (rest string, err e
 	if verdict := x.Preparer.Analysis.Verdict(); verdict != nil {
 		return rest, verdict
 	}
+	x.migration.isAlone = x.isOneText && rest == "" && len(x.result.Statements) == 0
 	x.createsTemporary = x.Preparer.Analysis.CreatesTemporary && stmt.IsExplain() == 0
 	x.keepsDeferral = x.Preparer.Analysis.DefersForeignKeys() ||
 		x.keepsDeferral && !stmt.UsesDatabase() && sqltext.First(text).Is("pragma")
@@ -121,6 +124,11 @@ func (x *scriptRun) next(text string, args *model.Arguments) (rest string, err e
 		switches := model.SwitchKeys(model.SessionValuesOf(x.Conn), x.Preparer.Analysis.KeySwitches())
 		x.Conn.SetForeignKeys(*on)
 		x.Conn.SetSwitches(switches, x.State.Limits.RecursiveTriggers)
+		if !*on { // the following statements may leave orphans
+			if err := x.settleCensus(); err != nil {
+				return rest, err
+			}
+		}
 	}
 	row, err := model.RowFor(args, stmt, false)
 	if err != nil {

@@ -33,6 +33,7 @@ func (w *Writer) Speculate(c *commandpb.Command, age int64) (isBarrier bool, err
 // BeginSteps prepares the steps of a transaction with the time and the values that its entry will have.
 func (w *Writer) BeginSteps(unixNano int64, v model.SessionValues) error {
 	w.left, w.Preparer.NewTables = connChanges{}, nil
+	w.migration.reset()
 	if err := w.openSavepoint(); err != nil {
 		return err
 	}

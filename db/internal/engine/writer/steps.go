@@ -89,6 +89,9 @@ func (w *Writer) MoveSavepoint(m sqltext.Savepoint) error {
 		return err
 	}
 	w.changes.moveSavepoint(m)
+	if w.Follows(model.CheckedRebuilds) {
+		w.migration.moveSavepoint(m)
+	}
 	if m.Verb == sqltext.RollbackTo && w.left.schema {
 		return w.forgetSchema()
 	}
@@ -110,9 +113,12 @@ func (w *Writer) transaction(t *commandpb.Transaction, r *model.Result) error {
 			r.SQL = step.GetStatement().GetSql()
 			return err
 		}
+		if s := step.GetStatement(); s != nil && step.Extended == 0 {
+			w.migration.history = append(w.migration.history, s.Sql)
+		}
 	}
 	r.Statement = 0
-	return w.checkOrphans()
+	return w.checkMigration()
 }
 
 // Replay executes a recorded step and compares its outcome with the first one.

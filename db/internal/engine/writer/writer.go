@@ -84,7 +84,8 @@ type Writer struct {
 	// shadows is the check that must follow the current statement, or nil.
 	shadows *policy.ShadowCheck
 	// left describes the changes of the current entry to the state of the connection.
-	left connChanges
+	left      connChanges
+	migration migration
 	// pace is the function of SetPace, and rehearsed the result of Rehearse until its entry adopts it. Both may be nil.
 	pace      func() bool
 	rehearsed *model.Result

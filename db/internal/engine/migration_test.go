@@ -1,0 +1,285 @@
+package engine
+
+import (
+	"bytes"
+	"cmp"
+	"flag"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/sqlite"
+)
+
+var (
+	migrationCount = flag.Uint64("migrations", 240, "the number of seeds in TestMigrations")
+	firstMigration = flag.Uint64("migrations.seed", 0, "the first seed of TestMigrations")
+)
+
+// The forms of a rebuild of team. COPY is the other name, TABLE a definition, and ROWS the query with its source SOURCE.
+const (
+	copyFirst   = "create table COPY TABLE; insert into COPY ROWS; drop table team; alter table COPY rename to team"
+	renameFirst = "pragma legacy_alter_table=on; alter table team rename to COPY; create table team TABLE;" +
+		"insert into team ROWS; drop table COPY; pragma legacy_alter_table=off"
+	fillAgain     = "drop table team; create table team TABLE; insert into team select * from COPY; drop table COPY"
+	copyTwice     = "create table COPY TABLE; insert into COPY ROWS;" + fillAgain
+	copyTemporary = "create temp table COPY as ROWS;" + fillAgain
+	copyByView    = "create view v as ROWS; create table COPY as select * from v; drop view v;" + fillAgain
+	swapNames     = "create table COPY TABLE; insert into COPY ROWS; alter table team rename to aside;" +
+		"alter table COPY rename to team; drop table aside"
+)
+
+// recipe is the way in which a tool rebuilds a table.
+type recipe struct {
+	tool, copy, form string
+	// pragmas are the values of PRAGMA foreign_keys that it sends before BEGIN.
+	pragmas string
+}
+
+// recipes contains those of the tools in docs/clients.md. The others there run SQL that their users have written.
+var recipes = []recipe{
+	{"the manual", "new_team", copyFirst, ""},
+	{"gorm", "team__temp", copyFirst, "off on"},
+	{"ent", "new_team", copyFirst, "off"},
+	{"Drizzle and Payload", "__new_team", copyFirst, ""},
+	{"Prisma", "new_team", "pragma defer_foreign_keys=on;" + copyFirst + "; pragma defer_foreign_keys=off", ""},
+	{"MikroORM", "team__temp_alter", copyFirst, "off"},
+	{"TypeORM", "temporary_team", copyFirst, "on off"},
+	{"Knex", "_knex_temp_alter123", copyFirst, ""},
+	{"Sequelize", "team_backup", copyTwice, "on off"},
+	{"Alembic", "_alembic_tmp_team", copyFirst, ""},
+}
+
+// migration is a generated transaction with its database.
+type migration struct {
+	// earlier creates the database, without foreign keys.
+	earlier string
+	// pragmas contains the values of PRAGMA foreign_keys that have reached the connection of the transaction.
+	pragmas, steps []string
+	// isSupported reports that the manual promises success, unless the migration leaves orphans.
+	isSupported bool
+	// refills reports that it expects the actions, and writes the referring tables again.
+	refills  bool
+	isScript bool
+}
+
+func generateMigration(seed uint64) (m migration) {
+	rng := rand.New(rand.NewPCG(seed, 0))
+	pick := func(choices ...string) string { return choices[rng.IntN(len(choices))] }
+	sometimes := func(text string) string { return pick(text, "", "", "") }
+	key := func(parent string) string {
+		return " references " + parent + " on delete " +
+			pick("cascade", "cascade", "set null", "set default", "restrict", "no action") +
+			sometimes(" deferrable initially deferred")
+	}
+	above := sometimes(key("team"))
+	player := "(id integer primary key, team default 2" + key("team") + ")" + sometimes(" without rowid")
+	m.earlier = "create table team(id integer primary key, name, above" + above + "); create table player" + player +
+		"; create table goal(player" + key("player") + `); create table shop(id integer primary key);
+		create table sale(shop references shop deferrable initially deferred);
+		insert into team values (1, 'a', ` + pick("2", "null") + `), (2, 'b', null), (3, null, 1);
+		insert into player values (1, 1), (2, 2), (3, null);` + pick("insert into goal values (1), (2);", "") +
+		sometimes("insert into sale values (7);") + sometimes("insert into goal values (7);")
+	m.isScript = rng.IntN(2) == 0
+
+	r, isTool := recipes[seed/3%uint64(len(recipes))], seed%3 == 0
+	columns, rows := "id integer primary key, name not null, above", "select id, ifnull(name, ''), above from SOURCE"
+	m.pragmas, m.isSupported = strings.Fields(r.pragmas), isTool
+	if !isTool {
+		r.form = pick(copyFirst, copyFirst, renameFirst, copyTwice, copyTemporary, copyByView, swapNames)
+		known := map[bool]string{false: "new_team", true: "team_old"}[r.form == renameFirst]
+		r.copy = pick(known, known, "team_copy", "team2", `"x y"`)
+		columns = pick(columns, "k integer primary key, title, up")
+		rows = pick(rows, "select id k, upper(ifnull(name, '')) title, above up from SOURCE") +
+			pick("", "", " where id < 3", " where id > 1")
+		// In a pool, each pragma may reach another connection.
+		m.pragmas = slices.DeleteFunc([]string{"off", "on"}, func(string) bool { return rng.IntN(3) > 0 })
+		m.isSupported = r.copy == known && r.form != swapNames && !m.requestsKeys()
+	}
+	source := map[bool]string{false: "team", true: r.copy}[r.form == renameFirst]
+	m.steps = strings.Split(strings.NewReplacer("COPY", r.copy, "TABLE", "("+columns+above+")",
+		"ROWS", strings.Replace(rows, "SOURCE", source, 1)).Replace(r.form), ";")
+	if !isTool {
+		m.vary(rng, r.form, player)
+	}
+	return m
+}
+
+// vary adds other work to a rebuild, at any place.
+func (m *migration) vary(rng *rand.Rand, form, player string) {
+	switch rng.IntN(8) {
+	case 0:
+		if form == copyFirst {
+			m.earlier, m.steps = m.earlier+strings.Join(m.steps[:2], ";"), m.steps[2:]
+		}
+	case 1:
+		m.steps = append(m.steps, "create table new_player"+player, "insert into new_player select * from player",
+			"drop table player", "alter table new_player rename to player")
+	case 2:
+		m.refills = true
+		m.steps = slices.Concat([]string{"create table p as select * from player"}, m.steps,
+			[]string{"insert into player select * from p where 1 on conflict do update set team = excluded.team"})
+	case 3:
+		if !m.isScript {
+			m.steps = slices.Concat([]string{"savepoint s"}, m.steps, []string{"rollback to s"},
+				m.steps[:rng.IntN(2)*len(m.steps)])
+		}
+	}
+	for _, step := range []string{
+		"insert into sale values (9)", "insert into shop values (9)", "pragma defer_foreign_keys=on",
+	} {
+		if rng.IntN(3) == 0 {
+			m.steps = slices.Insert(m.steps, rng.IntN(len(m.steps)+1), step)
+		}
+	}
+}
+
+func (m migration) requestsKeys() bool { return slices.Equal(m.pragmas, []string{"on"}) }
+
+func (m migration) hasKeys() bool { return len(m.pragmas) == 0 || m.pragmas[len(m.pragmas)-1] == "on" }
+
+const migratedTables = `select '"' || name || '"' from sqlite_schema where type = 'table' and name not glob '_rsqld*'`
+
+// textsOf returns the first column of a query.
+func textsOf(t *testing.T, conn *sqlite.Conn, query string) []string {
+	t.Helper()
+	texts, err := model.QueryAll(conn, query, func(row *sqlite.Stmt) string { return row.ColumnText(0) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	return texts
+}
+
+// migrated is the state of a database.
+type migrated struct {
+	rows    string
+	orphans int
+}
+
+func migratedState(t *testing.T, conn *sqlite.Conn) (s migrated) {
+	for _, table := range textsOf(t, conn, migratedTables+" order by 1") {
+		columns := textsOf(t, conn, `select '"' || name || '"' from pragma_table_info('`+table[1:len(table)-1]+"')")
+		query := "select json_array(" + strings.Join(columns, ",") + ") from " + table + " order by 1"
+		s.rows += fmt.Sprintln(table, textsOf(t, conn, query))
+	}
+	s.orphans = len(textsOf(t, conn, "pragma foreign_key_check"))
+	return s
+}
+
+// onFile returns the state of plain SQLite after the migration, or the zero value if it fails.
+func (m migration) onFile(t *testing.T, keys string) (s migrated) {
+	conn, err := sqlite.Open(":memory:", sqlite.Options{Create: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if conn.Exec(m.earlier+"; pragma foreign_keys="+keys+"; begin;"+strings.Join(m.steps, ";")+"; commit") == nil {
+		s = migratedState(t, conn)
+	}
+	if err := conn.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// run executes the migration as a tool does, which rolls back at the first error.
+func (m migration) run(l *log, e *Engine) error {
+	defer func() { l.session = nil }()
+	for _, value := range m.pragmas {
+		l.session = cmp.Or(l.must(e, "pragma foreign_keys="+value).Session, l.session)
+	}
+	if m.isScript {
+		return l.run(e, m.steps...).Err
+	}
+	x := l.begin(e)
+	defer x.Kill(model.ErrTransactionOver)
+	if _, err := x.try(strings.Join(m.steps, ";")); err != nil {
+		return err
+	}
+	steps, err := x.Finish(l.t.Context())
+	if err != nil {
+		return err
+	}
+	l.command(&commandpb.Command{Body: &commandpb.Command_Transaction{Transaction: steps}})
+	return l.apply(e)[0].Err
+}
+
+// Each migration leaves the rows that it leaves in a file with SQLite's defaults, or fails whole.
+func TestMigrations(t *testing.T) {
+	t.Parallel()
+	e, l := withTable(t, Config{})
+	failures := 0
+	for seed := *firstMigration; seed < *firstMigration+*migrationCount; seed++ {
+		m, drops := generateMigration(seed), "pragma foreign_keys=off;"
+		for _, table := range textsOf(t, writerOf(e).Conn, migratedTables) {
+			drops += "drop table " + table + ";"
+		}
+		l.must(e, drops+m.earlier)
+		before := migratedState(t, writerOf(e).Conn)
+		err := m.run(l, e)
+		got, want, withKeys := migratedState(t, writerOf(e).Conn), m.onFile(t, "off"), m.onFile(t, "on")
+		isHarmless := want.orphans <= before.orphans
+		var fault string
+		switch _, code := model.Codes(err); {
+		case err == nil && got != want && !(m.refills && got == withKeys):
+			fault = "has other rows than a file"
+		case err == nil && m.hasKeys() && got.orphans > before.orphans && got != withKeys:
+			fault = "has committed orphans"
+		case err == nil:
+		case got != before:
+			fault = "has failed in part"
+		case code != model.CodeForeignKey && withKeys.rows != "", !m.hasKeys(),
+			isHarmless && (m.isSupported || withKeys == want):
+			fault = "has failed without need"
+		default:
+			failures++
+		}
+		if fault != "" {
+			t.Errorf("seed %d %s (%v):\n%+q\ngot  %v\nwant %v", seed, fault, err,
+				slices.Concat([]string{m.earlier}, m.pragmas, m.steps), got, want)
+		}
+	}
+	t.Logf("%d of %d migrations have failed whole", failures, *migrationCount)
+}
+
+func TestCascadeIsLogged(t *testing.T) {
+	t.Parallel()
+	for request, isLogged := range map[string]bool{
+		"drop table p": true, "pragma foreign_keys=on; drop table p": false, "drop table p; select wrong": false,
+	} {
+		var logged bytes.Buffer
+		options := &slog.HandlerOptions{Level: slog.LevelWarn}
+		e, l := withTable(t, Config{Logger: slog.New(slog.NewTextHandler(&logged, options))})
+		l.must(e, `create table p(id primary key); create table c(k primary key, p references p on delete cascade);
+			create table g(c references c on delete set null); insert into p values (1);
+			insert into c values (1, 1), (2, 1), (3, null); insert into g values (1), (3)`)
+		l.run(e, request)
+		if strings.Contains(logged.String(), "table=p rows=3") != isLogged {
+			t.Errorf("%s logs %q", request, &logged)
+		}
+	}
+}
+
+// A refused copy leaves its transaction open, and one without rows succeeds.
+func TestCopiedNamesInTransaction(t *testing.T) {
+	t.Parallel()
+	e, l := withTable(t, Config{})
+	const copying = `insert into u("a", "slug") select "a", "slug" from t returning a`
+	x := l.begin(e)
+	x.must("create table u(a, slug);" + copying + "; insert into t values (1), (2)")
+	if _, err := x.try(copying); !strings.Contains(fmt.Sprint(err), "no such column") {
+		t.Errorf("got %v", err)
+	}
+	x.must("insert into u values (total_changes(), 'right')")
+	x.finish()
+	if err := l.apply(e)[0].Err; err != nil {
+		t.Fatal(err)
+	}
+	if got := rowsOf(t, e, "select * from u"); got != "2|right" {
+		t.Errorf("got %s", got)
+	}
+}

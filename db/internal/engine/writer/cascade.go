@@ -1,0 +1,285 @@
+package writer
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/sqltext"
+)
+
+// A cascade is a DROP TABLE whose ON DELETE actions have deleted or changed referring rows. If a copy then takes the
+// place of the table, the parents of these rows live on, and nobody has meant to lose them.
+type cascade struct {
+	// table is the folded name of the table, and lookalike that of one which resembled a copy, or "".
+	table, lookalike string
+	// position is the number of statements before it.
+	position int
+	// byDefault reports that the session has not asked for foreign keys.
+	byDefault bool
+	// views contains the definitions of the views, through which rows may have been copied.
+	views    []string
+	children []changedChild
+}
+
+// changedChild is a table before and after a cascade.
+type changedChild struct {
+	name          string
+	before, after childSize
+}
+
+// childSize measures what actions can take from a table.
+type childSize struct {
+	rows int64
+	// references counts, for each foreign key, the rows in which it is neither NULL nor reset to its default.
+	references int64
+	keys       int
+}
+
+// changed returns the number of deleted rows, or else that of the changed references.
+func (c changedChild) changed() int64 {
+	if c.after.rows < c.before.rows {
+		return c.before.rows - c.after.rows
+	}
+	return c.before.references - c.after.references
+}
+
+// isWrittenAgain reports whether the table has got rows or references back, or has given up the key. To rebuild it
+// from what the cascade has left does not count.
+func (c changedChild) isWrittenAgain(now childSize) bool {
+	if c.after.rows < c.before.rows {
+		return now.rows > c.after.rows
+	}
+	return now.references > c.after.references || now.keys < c.after.keys
+}
+
+// reachedTables returns the other tables that actions can change when rows of the table ?1 are deleted.
+const reachedTables = `WITH RECURSIVE actions(child, parent) AS MATERIALIZED (
+		SELECT lower(s.name), lower(k."table")
+		FROM main.sqlite_schema AS s CROSS JOIN builtin.pragma_foreign_key_list(s.name, 'main') AS k
+		WHERE s.type = 'table' AND instr(lower(s.sql), 'references')
+			AND (k.on_delete NOT IN ('NO ACTION', 'RESTRICT') OR k.on_update NOT IN ('NO ACTION', 'RESTRICT'))
+	), reached(name) AS (SELECT ?1 UNION SELECT child FROM actions JOIN reached ON parent = name)
+	SELECT name FROM reached WHERE name <> ?1 ORDER BY name`
+
+// beginCascade measures the tables that the prepared statement may change. It returns nil unless that is a DROP TABLE
+// with actions.
+func (w *Writer) beginCascade() (*cascade, error) {
+	p := w.Preparer
+	table := p.Analysis.DroppedTable()
+	if table == "" || p.Analysis.Rebuilt != "" {
+		return nil, nil
+	}
+	if filled, err := w.hasRows(table); err != nil || !filled {
+		return nil, err
+	}
+	children, err := w.definitionTexts(reachedTables, table)
+	if err != nil || children == nil {
+		return nil, err
+	}
+	c := &cascade{table: table, position: len(w.migration.history), byDefault: p.HasKeysByDefault()}
+	for _, name := range children {
+		size, err := w.measureChild(name)
+		if err != nil {
+			return nil, err
+		}
+		c.children = append(c.children, changedChild{name: name, before: size})
+	}
+	if len(w.migration.cascades) == 0 {
+		c.views, err = w.definitionTexts("SELECT sql FROM main.sqlite_schema WHERE type = 'view' ORDER BY name")
+	}
+	if err == nil {
+		c.lookalike, err = p.Lookalike()
+	}
+	return c, err
+}
+
+// endCascade follows the DROP TABLE, and records it if it has changed rows.
+func (w *Writer) endCascade(c cascade) (err error) {
+	for i, child := range c.children {
+		c.children[i].after, err = w.measureChild(child.name)
+		if err != nil {
+			return err
+		}
+	}
+	c.children = slices.DeleteFunc(c.children, func(child changedChild) bool { return child.changed() <= 0 })
+	if len(c.children) > 0 {
+		w.migration.cascades = append(w.migration.cascades, c)
+	}
+	return nil
+}
+
+// reportCascades adds those under default keys to the result of a script. A later request may put a copy in place.
+func (w *Writer) reportCascades(r *model.Result) {
+	for _, c := range w.migration.cascades {
+		var rows int64
+		for _, child := range c.children {
+			rows += child.changed()
+		}
+		if c.byDefault {
+			model.AddCascade(r, model.Cascade{Table: c.table, Rows: rows})
+		}
+	}
+}
+
+// tracedCascade is a cascade with its tables in a lineage.
+type tracedCascade struct {
+	cascade
+	dropped *tracedTable
+	changed []*tracedTable // in the order of children
+}
+
+// checkCascades returns an error if a cascade has turned out to be part of a rebuild.
+func (w *Writer) checkCascades() error {
+	cascades := w.migration.cascades
+	if len(cascades) == 0 {
+		return nil
+	}
+	l := newLineage()
+	for _, view := range cascades[0].views {
+		l.add(view, 0)
+	}
+	var done []tracedCascade
+	for i, sql := range w.migration.history {
+		if len(cascades) > 0 && cascades[0].position == i {
+			done, cascades = append(done, cascades[0].trace(l)), cascades[1:]
+		}
+		l.add(sql, i+1)
+	}
+	for _, c := range done {
+		if err := w.checkCascade(l, c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// trace finds the tables of the cascade in a lineage of the statements before it.
+func (c cascade) trace(l lineage) tracedCascade {
+	t := tracedCascade{cascade: c, dropped: traced(l.main, c.table)}
+	for _, child := range c.children {
+		t.changed = append(t.changed, traced(l.main, child.name))
+	}
+	if c.lookalike != "" {
+		traced(l.main, c.lookalike).sources[t.dropped] = true
+	}
+	return t
+}
+
+// isCopiedInto reports whether rows of the dropped table have reached a table with these origins.
+//
+// The statements do not show a copy that an earlier request has made, or one that has passed through the client. So any
+// table counts that has existed beside the dropped one and has then been renamed to it. Only a session that has asked
+// for foreign keys can put a table of its transaction in place, and keep the actions.
+func (c tracedCascade) isCopiedInto(origins map[*tracedTable]bool) bool {
+	wasDropped := func(name string) bool { return slices.Contains(c.dropped.names, name) }
+	for t := range origins {
+		mayBeCopy := t.created == 0 || t.created <= c.position && c.byDefault
+		if t == c.dropped || mayBeCopy && slices.ContainsFunc(t.names[1:], wasDropped) {
+			return true
+		}
+	}
+	return false
+}
+
+func (w *Writer) checkCascade(l lineage, c tracedCascade) error {
+	successor := l.heir(c.dropped)
+	if successor == nil {
+		return nil
+	}
+	origins := successor.origins()
+	if !c.isCopiedInto(origins) {
+		return nil
+	}
+	filled, err := w.hasRows(successor.name())
+	if err != nil {
+		return err
+	}
+	for i, child := range c.children {
+		heir := l.heir(c.changed[i])
+		if heir != nil && !heir.origins()[c.changed[i]] { // it was dropped, and created again without its rows
+			heir = nil
+		}
+		if heir == nil && origins[c.changed[i]] { // the copy has referred to its original
+			heir = successor
+		}
+		if heir == nil || !filled && heir != successor {
+			continue
+		}
+		now, err := w.measureChild(heir.name())
+		if err != nil {
+			return err
+		}
+		if !child.isWrittenAgain(now) {
+			return foreignKeyError(fmt.Sprintf(": DROP TABLE %s has deleted or changed %d referring rows of %s, "+
+				"although a copy has taken its place, so the transaction was rolled back; to keep these rows, run "+
+				"PRAGMA foreign_keys=off on the same connection and before BEGIN; if they should change, run "+
+				"DELETE FROM %[1]s before the DROP TABLE",
+				sqltext.QuoteName(c.table), child.changed(), sqltext.QuoteName(child.name)))
+		}
+	}
+	return nil
+}
+
+// isStored reports whether the main database has a table with a folded name that is not virtual.
+func (w *Writer) isStored(table string) (bool, error) {
+	found, err := w.definitionTexts(
+		"SELECT name FROM main.sqlite_schema WHERE type = 'table' AND rootpage AND lower(name) = ?1", table)
+	return found != nil, err
+}
+
+func (w *Writer) hasRows(table string) (bool, error) {
+	if stored, err := w.isStored(table); err != nil || !stored {
+		return false, err
+	}
+	n, err := w.count("SELECT EXISTS (SELECT 1 FROM main." + sqltext.QuoteName(table) + ")")
+	return n != 0, err
+}
+
+func (w *Writer) measureChild(table string) (size childSize, err error) {
+	if stored, err := w.isStored(table); err != nil || !stored {
+		return size, err
+	}
+	var conditions []string
+	const columns = `SELECT k.seq, k."from", coalesce(iif(k.on_delete = 'SET DEFAULT', c.dflt_value, NULL), 'NULL')
+		FROM builtin.pragma_foreign_key_list(?1, 'main') AS k
+		JOIN builtin.pragma_table_xinfo(?1, 'main') AS c ON c.name = k."from" ORDER BY k.id, k.seq`
+	err = w.Preparer.QueryDefinitions(columns, func(row *sqlite.Stmt) error {
+		if row.ColumnInt64(0) == 0 {
+			conditions = append(conditions, "0")
+		}
+		conditions[len(conditions)-1] += fmt.Sprintf(" OR %s NOT NULL AND %[1]s IS NOT (%s\n)",
+			sqltext.QuoteName(row.ColumnText(1)), defaultExpression(row.ColumnText(2)))
+		return nil
+	}, table)
+	all := "SELECT count(*) FROM main." + sqltext.QuoteName(table)
+	if err == nil {
+		size.rows, err = w.count(all)
+	}
+	for ; err == nil && size.keys < len(conditions); size.keys++ {
+		var n int64
+		n, err = w.count(all + " WHERE " + conditions[size.keys])
+		size.references += n
+	}
+	return size, err
+}
+
+// defaultExpression returns the default of a column as an expression. After DEFAULT, a single name is a text.
+func defaultExpression(declared string) string {
+	t := sqltext.First(declared)
+	if name, isName := t.Name(); isName && t.Text == declared && !t.Is("null", "true", "false") {
+		return "'" + strings.ReplaceAll(name, "'", "''") + "'"
+	}
+	return declared
+}
+
+// definitionTexts returns the first column of an internal query on the schema.
+func (w *Writer) definitionTexts(query string, args ...any) (texts []string, err error) {
+	err = w.Preparer.QueryDefinitions(query, func(row *sqlite.Stmt) error {
+		texts = append(texts, row.ColumnText(0))
+		return nil
+	}, args...)
+	return texts, err
+}

@@ -1,0 +1,141 @@
+package writer
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+)
+
+// Only a rebuild that loses rows fails. Any other transaction, and every one of version 6, has SQLite's result.
+func TestCascades(t *testing.T) {
+	t.Parallel()
+	const (
+		schema = `create table p(id integer primary key, n); create table c(p references p on delete cascade);
+			insert into p values (1, 'a'), (2, 'b'); insert into c values (1), (2);`
+		other   = "create table x(k integer primary key, l, m);"
+		copied  = other + "insert into x select id, upper(n), 0 from p;"
+		seeded  = other + "insert into x values (1, 2, 3);"
+		replace = "drop table p; alter table x rename to p;"
+		again   = "drop table p; create table p(id integer primary key);"
+		refill  = again + "insert into p select k from x;"
+		asked   = "pragma foreign_keys=on;"
+	)
+	for name, test := range map[string]struct {
+		earlier, last string
+		loses         bool
+	}{
+		"renamed copy":       {"", copied + replace, true},
+		"requested keys":     {"", asked + copied + replace, true},
+		"earlier copy":       {copied, asked + replace, true},
+		"through the client": {"", seeded + replace, true},
+		"filled again": {other,
+			"with s as (select * from c, (main.P)) replace into x(k) select id from s;" + refill, true},
+		"through a view": {"create view v as select id k from p",
+			"create table x as select * from v;" + refill, true},
+		"earlier backup": {"create table b as select * from p",
+			asked + again + "insert into p select id from b", true},
+		"temporary twin": {"", asked + `create temp table p as select * from main.p; drop table main.p;
+			create table main.p(id primary key, n); insert into main.p select * from p`, true},
+		"child rebuilt later": {"", copied + replace + `create table y as select * from c; drop table c;
+			alter table y rename to c`, true},
+
+		"new rows":        {"", again + "insert into p values (1)", false},
+		"archived":        {"", copied + again + "insert into p values (1)", false},
+		"imported":        {"", asked + seeded + replace, false},
+		"column named so": {"", asked + other + "insert into x select p, p, p from c order by 1, p;" + replace, false},
+		"empty successor": {other, replace, false},
+		"DELETE first":    {"", copied + "delete from p;" + replace, false},
+		"written again":   {"", copied + replace + "insert into c values (1)", false},
+		"child dropped":   {"", copied + replace + "drop table c", false},
+		"child reset":     {"", copied + replace + "drop table c; create table c(p)", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			forVersions(t, 6, func(t *testing.T, f *fixture) {
+				f.must(schema + test.earlier)
+				file := plainFile(f, asked+schema+test.earlier)
+				err := f.apply(f.request(test.last)).Err
+				if !test.loses || !f.Follows(model.CheckedRebuilds) {
+					f.check(err)
+					f.check(file.Exec(test.last))
+				} else if !strings.Contains(fmt.Sprint(err), `changed 2 referring rows of "c"`) {
+					t.Errorf("got %v", err)
+				}
+				if got, want := contentOf(f, f.Conn), contentOf(f, file); !slices.Equal(got, want) {
+					t.Errorf("got %q, want %q", got, want)
+				}
+			})
+		})
+	}
+}
+
+// A table whose own parent is missing is dropped with the actions of its children. Version 6 skips them.
+func TestDropAfterLostParent(t *testing.T) {
+	t.Parallel()
+	forVersions(t, 6, func(t *testing.T, f *fixture) {
+		f.must(`pragma foreign_keys=off; create table p(id primary key, g references gone);
+			create table c(p references p on delete cascade);
+			insert into p values (1, 1), (2, 1), (3, 1); insert into c values (1)`)
+		f.must("drop table p")
+		f.expect("select count(*) from c", map[bool]int64{false: 1}[f.Follows(model.CheckedRebuilds)])
+	})
+}
+
+// Outside of a transaction, a rebuild that renames first leaves a child that accepts rows, or does not end.
+func TestRenameFirst(t *testing.T) {
+	t.Parallel()
+	for name, succeeds := range map[string]bool{"p_old": true, "p_before": false} {
+		f := newFixture(t, model.NewestVersion)
+		f.must("create table p(id primary key, n); create table c(p references p)",
+			"insert into p values (1, 1); insert into c values (1)")
+		var err error
+		for step := range strings.SplitSeq("alter table p rename to OLD; create table p(id primary key, n);"+
+			"insert into p select * from OLD; drop table OLD", ";") {
+			f.check(err)
+			c := f.request(strings.Replace(step, "OLD", name, 1))
+			c.SessionValues = model.SessionValues{ForeignKeys: true, LegacyAlterTable: true}.Message()
+			err = f.apply(c).Err
+		}
+		if succeeds != (err == nil) {
+			t.Errorf("%s: %v", name, err)
+		}
+		f.must("insert into c values (1)")
+	}
+}
+
+// Orphans that SQLite would accept do not make a transaction with a rebuild fail.
+func TestCensusAccepts(t *testing.T) {
+	t.Parallel()
+	for _, work := range []string{
+		"alter table shop rename to store",
+		"pragma foreign_keys=off; insert into sale values (8); pragma foreign_keys=on; insert into shop values (1)",
+		"pragma defer_foreign_keys=on; insert into sale values (8); pragma defer_foreign_keys=off; delete from post",
+	} {
+		f := newFixture(t, model.NewestVersion)
+		f.must(blog + `pragma foreign_keys=off; create table shop(id primary key); create table sale(s references shop);
+			insert into sale values (7)`)
+		f.must(`create table new_user(id primary key); insert into new_user select id from user; drop table user;
+			alter table new_user rename to user`, work)
+	}
+}
+
+// A lineage accepts any text.
+func FuzzLineage(f *testing.F) {
+	for _, sql := range []string{
+		"with s as (select 1) insert or fail into temp.t select * from (a join b), c", "alter table a rename to 'b'",
+		"create temp view if not exists v as select ) from", "drop table", "with", `update "`,
+	} {
+		f.Add(sql)
+	}
+	f.Fuzz(func(t *testing.T, sql string) {
+		l := newLineage()
+		l.add(sql, 1)
+		for name, table := range l.main {
+			if table.name() != name || !table.origins()[table] {
+				t.Errorf("%q leads to %+v", name, table)
+			}
+		}
+	})
+}
