@@ -18,6 +18,9 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
+// maxKeptScratch is the size in bytes of the largest row buffer that an idle transaction keeps. No budget counts it.
+const maxKeptScratch = 64 << 10
+
 // run executes a statement that does not change savepoints.
 func (t *Transaction) run(
 	ctx context.Context, w *writer.Writer, o StepOptions, text string, args *model.Arguments,
@@ -77,6 +80,9 @@ func (t *Transaction) run(
 		if conflict := t.checkTraversal(stmt, isStep); conflict != nil { // an error can show the order too
 			err = &writer.FatalError{Err: conflict}
 		}
+	}
+	if cap(t.scratch) > maxKeptScratch {
+		t.scratch = nil
 	}
 	if err != nil && r.Rows != nil {
 		err = errors.Join(err, r.closeRows())

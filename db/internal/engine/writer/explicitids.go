@@ -23,6 +23,8 @@ const (
 	longestReserving = 64 << 10
 	// cachedInserts is the maximum number of statements whose analysis is kept.
 	cachedInserts = 256
+	// cachedInsertBytes bounds their texts, which no budget counts.
+	cachedInsertBytes = 256 << 10
 )
 
 // insertCache contains the analysis of statements for one schema.
@@ -30,6 +32,7 @@ type insertCache struct {
 	stamp sqlite.SchemaStamp
 	// inserts contains statements by their text, and nil for those that keep automatic ids.
 	inserts map[string]*reservingInsert
+	bytes   int // of these texts
 	// tables contains tables by their folded name, and nil for those that keep automatic ids.
 	tables map[string]*rowidTable
 }
@@ -132,8 +135,9 @@ func (w *Writer) Substitute(
 
 // analyze returns the form of a statement with reserved ids, or nil.
 func (r *insertCache) analyze(w *Writer, text string) (*reservingInsert, error) {
-	if stamp := w.Conn.SchemaStamp(); r.inserts == nil || r.stamp != stamp || len(r.inserts) >= cachedInserts {
-		r.stamp = stamp
+	isFull := len(r.inserts) >= cachedInserts || r.bytes >= cachedInsertBytes
+	if stamp := w.Conn.SchemaStamp(); r.inserts == nil || r.stamp != stamp || isFull {
+		r.stamp, r.bytes = stamp, 0
 		r.inserts, r.tables = make(map[string]*reservingInsert), make(map[string]*rowidTable)
 	}
 	in, known := r.inserts[text]
@@ -145,7 +149,7 @@ func (r *insertCache) analyze(w *Writer, text string) (*reservingInsert, error) 
 	if err != nil {
 		return nil, err
 	}
-	r.inserts[text] = in
+	r.inserts[text], r.bytes = in, r.bytes+len(text)
 	return in, nil
 }
 
