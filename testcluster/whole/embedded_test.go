@@ -60,6 +60,9 @@ func TestEmbeddedRestartInAnyOrder(t *testing.T) {
 					}
 				}
 				first.Wait()
+				if !c.hasLogged("reads and writes wait until this node has caught up") {
+					c.Error("no node has logged the wait")
+				}
 			})
 		})
 	}
