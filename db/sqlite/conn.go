@@ -155,7 +155,7 @@ func (c *Conn) open(path string, o Options) error {
 		}
 	}
 	if !o.NoSeries {
-		if err := c.installSeries(); err != nil {
+		if err := c.installSeries(!o.ScannedSeries); err != nil {
 			return err
 		}
 	}

@@ -48,6 +48,8 @@ type Options struct {
 	NoVectors bool
 	// NoSeries omits generate_series().
 	NoSeries bool
+	// ScannedSeries makes it ignore the conditions and the order of a query.
+	ScannedSeries bool
 	// NoStoredSearch opens the connection without TrustSearch.
 	NoStoredSearch bool
 	// Unicode defines the classes and cases of characters for REGEXP.

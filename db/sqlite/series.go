@@ -22,12 +22,18 @@ const (
 type series struct {
 	_                        lib.Tsqlite3_vtab_cursor
 	value, start, stop, step int64
-	ended                    bool
+	// last is the final value, and stride the difference between two values, which may wrap around.
+	last, stride int64
+	ended        bool
 }
 
-func (c *Conn) installSeries() error {
+func (c *Conn) installSeries(searches bool) error {
+	bestIndex := seriesBestIndex
+	if searches {
+		bestIndex = seriesBestSearch
+	}
 	return c.createTableFunction(seriesName, seriesModule, lib.Tsqlite3_module{
-		FxConnect: pointer(seriesConnect), FxBestIndex: pointer(seriesBestIndex), FxOpen: pointer(seriesOpen),
+		FxConnect: pointer(seriesConnect), FxBestIndex: pointer(bestIndex), FxOpen: pointer(seriesOpen),
 		FxClose: pointer(releaseObject), FxFilter: pointer(seriesFilter), FxNext: pointer(seriesNext),
 		FxEof: pointer(seriesEOF), FxColumn: pointer(seriesColumn), FxRowid: pointer(seriesRowID),
 	})
@@ -65,20 +71,35 @@ func seriesFilter(tls *libc.TLS, cursor uintptr, given int32, _ uintptr, _ int32
 		}
 	}
 	s.step = cmp.Or(s.step, 1)
-	s.moveTo(s.start)
+	wanted := interval{min(s.start, s.stop), max(s.start, s.stop)}
+	for fields := given >> conditionShift; fields != 0; fields >>= conditionBits {
+		op := seriesConditions[fields%(1<<conditionBits)-1]
+		wanted = wanted.where(op, l.comparedNumber(tls, argument(argv, next)))
+		next++
+	}
+	s.ended = s.ended || s.step > 0 && s.start > s.stop || s.step < 0 && s.start < s.stop || !s.restrict(wanted)
+	if given&seriesAscends != 0 && s.step < 0 || given&seriesDescends != 0 && s.step > 0 {
+		s.value, s.last, s.stride = s.last, s.value, -s.stride
+	}
 	return lib.SQLITE_OK
+}
+
+// restrict selects the values in a part of the series, and reports whether there are any. Distances are unsigned,
+// because they can exceed the largest integer.
+func (s *series) restrict(v interval) bool {
+	near, far, width := uint64(v.low-s.start), uint64(v.high-s.start), uint64(s.step)
+	if s.step < 0 {
+		near, far, width = -far, -near, -width
+	}
+	first, last := near/width+min(1, near%width), far/width
+	s.value, s.last, s.stride = s.start+int64(first)*s.step, s.start+int64(last)*s.step, s.step
+	return v.low <= v.high && first <= last
 }
 
 func seriesNext(_ *libc.TLS, cursor uintptr) int32 {
 	s := at[series](cursor)
-	next := s.value + s.step
-	s.ended = (next > s.value) != (s.step > 0) // the sum has overflowed
-	s.moveTo(next)
+	s.value, s.ended = s.value+s.stride, s.value == s.last
 	return lib.SQLITE_OK
-}
-
-func (s *series) moveTo(value int64) {
-	s.value, s.ended = value, s.ended || s.step > 0 && value > s.stop || s.step < 0 && value < s.stop
 }
 
 func seriesEOF(_ *libc.TLS, cursor uintptr) int32 { return libc.BoolInt32(at[series](cursor).ended) }

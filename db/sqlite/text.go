@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"bytes"
+	"unsafe"
 
 	"modernc.org/libc"
 	lib "modernc.org/sqlite/lib"
@@ -63,7 +64,7 @@ func (c *Conn) createFunction(name string, args, flags int32, userData uintptr, 
 }
 
 // argument returns the sqlite3_value* of argument i.
-func argument(argv uintptr, i int) uintptr { return at[[3]uintptr](argv)[i] }
+func argument(argv uintptr, i int) uintptr { return unsafe.Slice(at[uintptr](argv), i+1)[i] }
 
 // textArgument returns argument i as text, in SQLite's memory. It returns false for NULL, and after an error, which it
 // sets as the result of the call.

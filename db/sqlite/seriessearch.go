@@ -1,0 +1,120 @@
+package sqlite
+
+import (
+	"errors"
+	"math"
+	"math/bits"
+	"slices"
+	"strconv"
+	"strings"
+	"unsafe"
+
+	"modernc.org/libc"
+	lib "modernc.org/sqlite/lib"
+)
+
+// generate_series computes only the values that a query asks for, in its order.
+
+// After the bits of the arguments, the number of a plan has those of the order, and then a field for each condition
+// with its position in seriesConditions, from 1. SQLite tests further conditions itself.
+const (
+	seriesAscends = 1 << (seriesArguments + iota)
+	seriesDescends
+
+	conditionShift, conditionBits, maxConditions = seriesArguments + 2, 3, 8
+)
+
+var seriesConditions = []uint8{
+	lib.SQLITE_INDEX_CONSTRAINT_EQ, lib.SQLITE_INDEX_CONSTRAINT_GE, lib.SQLITE_INDEX_CONSTRAINT_GT,
+	lib.SQLITE_INDEX_CONSTRAINT_LE, lib.SQLITE_INDEX_CONSTRAINT_LT,
+}
+
+// seriesBestSearch adds the conditions on the value, or the rowid, and their order to the plan of seriesBestIndex.
+func seriesBestSearch(tls *libc.TLS, table, plan uintptr) int32 {
+	if rc := seriesBestIndex(tls, table, plan); rc != lib.SQLITE_OK {
+		return rc
+	}
+	info := at[lib.Tsqlite3_index_info](plan)
+	usage := unsafe.Slice(at[lib.Tsqlite3_index_constraint_usage](info.FaConstraintUsage), info.FnConstraint)
+	arguments, conditions := bits.OnesCount32(uint32(info.FidxNum)), 0
+	for i, c := range unsafe.Slice(at[lib.Tsqlite3_index_constraint](info.FaConstraint), info.FnConstraint) {
+		position := slices.Index(seriesConditions, c.Fop) + 1
+		if c.FiColumn > 0 || position == 0 || c.Fusable == 0 || conditions == maxConditions {
+			continue
+		}
+		info.FidxNum |= int32(position) << (conditionShift + conditions*conditionBits)
+		conditions++
+		usage[i].FargvIndex, usage[i].Fomit = int32(arguments+conditions), 1
+		info.FestimatedRows = max(1, info.FestimatedRows/4)
+		if c.Fop == lib.SQLITE_INDEX_CONSTRAINT_EQ {
+			info.FestimatedRows = 1
+		}
+	}
+	info.FestimatedCost = float64(info.FestimatedRows)
+	if order := at[lib.Tsqlite3_index_orderby](info.FaOrderBy); info.FnOrderBy == 1 && order.FiColumn <= 0 {
+		info.FidxNum |= seriesAscends << min(order.Fdesc, 1)
+		info.ForderByConsumed = 1
+	}
+	return lib.SQLITE_OK
+}
+
+// comparedNumber converts an operand as a comparison with an integer column does. Other texts and blobs are larger than
+// all numbers.
+func (l *Library) comparedNumber(tls *libc.TLS, value uintptr) Value {
+	switch Type(l.ValueType(tls, value)) {
+	case Null:
+		return Value{Type: Null}
+	case Integer:
+		return Value{Type: Integer, Int: l.ValueInt64(tls, value)}
+	case Float:
+		return Value{Type: Float, Float: l.ValueDouble(tls, value)}
+	case Text:
+		text := strings.Trim(string(view(l.ValueBlob(tls, value), int(l.ValueBytes(tls, value)))), " \t\n\v\f\r")
+		if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+			return Value{Type: Integer, Int: n}
+		}
+		f, err := strconv.ParseFloat(text, 64)
+		if !errors.Is(err, strconv.ErrSyntax) && strings.Trim(text, "0123456789+-.eE") == "" {
+			return Value{Type: Float, Float: f}
+		}
+	}
+	return Value{Type: Float, Float: math.Inf(1)}
+}
+
+// interval contains the integers from low to high. It is empty if low is larger.
+type interval struct{ low, high int64 }
+
+// where returns the part that satisfies a comparison with a number or NULL.
+func (v interval) where(op uint8, operand Value) interval {
+	none := interval{1, 0}
+	isLower := op != lib.SQLITE_INDEX_CONSTRAINT_LE && op != lib.SQLITE_INDEX_CONSTRAINT_LT
+	isUpper := op != lib.SQLITE_INDEX_CONSTRAINT_GE && op != lib.SQLITE_INDEX_CONSTRAINT_GT
+	floor, ceiling := operand.Int, operand.Int
+	switch f := operand.Float; {
+	case operand.Type == Null, f >= 1<<63 && isLower, f < -1<<63 && isUpper:
+		return none
+	case f >= 1<<63, f < -1<<63:
+		return v
+	case operand.Type == Float:
+		floor, ceiling = int64(math.Floor(f)), int64(math.Ceil(f))
+	}
+	switch op {
+	case lib.SQLITE_INDEX_CONSTRAINT_GT:
+		if floor == math.MaxInt64 {
+			return none
+		}
+		ceiling = floor + 1
+	case lib.SQLITE_INDEX_CONSTRAINT_LT:
+		if ceiling == math.MinInt64 {
+			return none
+		}
+		floor = ceiling - 1
+	}
+	if isLower {
+		v.low = max(v.low, ceiling)
+	}
+	if isUpper {
+		v.high = min(v.high, floor)
+	}
+	return v
+}
