@@ -120,8 +120,8 @@ func TestProxy(t *testing.T) {
 	c.compare(t, func(s *site) {
 		b := openBank(s, libraries["libsql"])
 		b.transfer(func(add adder) error { return add(1, -1000) })
-		b.transfer(b.survive(b.loseNode))
 		migrateTeams(s, migrators["libsql"](s), "CASCADE")
+		b.transfer(b.survive(b.loseNode))
 	})
 }
 

@@ -7,6 +7,10 @@ package verify
 type reason struct{ pkg, names, why string }
 
 var reasons = []reason{
+	{"db/httpapi/hrana", "Options.ProxyMemory", "the sessions of a proxy repeat their transactions"},
+	{"db/httpapi/rqlite", "Options.IsProxy", "the client of a proxy has no other node to try"},
+	{"transport/client", "Meter", "a proxy bounds the memory of the rows that it receives"},
+	{"transport/identity", "UserToken.Complete", "a proxy must recognize the nodes for a client that sends only a secret"},
 	{"db/changes", "Config.Disk Log.ReleaseOldest Log.Size", "the feed gives space back on a full disk"},
 	{"raft/replica", "ErrSnapshotObsolete Replica.ExtraLogBytes", "snapshots and the log give space back"},
 	{"transport/wire/joinpb", "JoinRequest.ChosenPort JoinRequest.GetChosenPort JoinAnswer.PortTaken JoinAnswer.GetPortTaken",
