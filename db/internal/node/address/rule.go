@@ -25,7 +25,10 @@ type List struct {
 
 // HasNodePerEntry reports whether each name stands for one node. Otherwise a name may be that of a service, even while
 // DNS has only one address for it.
-func (l List) HasNodePerEntry() bool { return len(l.Entries) > 1 && l.Nodes <= len(l.Entries) }
+func (l List) HasNodePerEntry() bool { return len(l.Entries) > 1 && !l.HasService() }
+
+// HasService reports whether a name is known to stand for several nodes.
+func (l List) HasService() bool { return l.Nodes > len(l.Entries) }
 
 // A Place is where a node is reached.
 type Place struct {

@@ -67,7 +67,7 @@ func (a *applicant) answer(ctx context.Context, request *joinpb.JoinRequest, _ [
 
 // init decides to create the cluster, unless it already exists. Then it returns the cluster's ID.
 func (a *applicant) init(ctx context.Context) (cluster []byte, err error) {
-	if a.learner && a.list.Nodes > len(a.list.Entries) {
+	if a.learner && a.list.HasService() {
 		return nil, fmt.Errorf("%s is a learner, and the first node must be a voter", a.census.self)
 	}
 	if a.founding.Swap(true) {
@@ -97,7 +97,7 @@ func (a *applicant) findCluster(ctx context.Context) (cluster []byte, err error)
 	if i := slices.IndexFunc(replies, reply.isMember); i >= 0 {
 		return replies[i].answer.Cluster, nil
 	}
-	isService := a.list.Nodes > len(a.list.Entries)
+	isService := a.list.HasService()
 	if isService { // otherwise the list alone says who must run
 		listed = append(listed, unlisted...)
 	}
