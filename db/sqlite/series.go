@@ -28,12 +28,12 @@ type series struct {
 }
 
 func (c *Conn) installSeries(searches bool) error {
-	bestIndex := seriesBestIndex
+	connect, bestIndex := seriesConnect, seriesBestIndex
 	if searches {
-		bestIndex = seriesBestSearch
+		connect, bestIndex = seriesConnectTyped, seriesBestSearch
 	}
 	return c.createTableFunction(seriesName, seriesModule, lib.Tsqlite3_module{
-		FxConnect: pointer(seriesConnect), FxBestIndex: pointer(bestIndex), FxOpen: pointer(seriesOpen),
+		FxConnect: pointer(connect), FxBestIndex: pointer(bestIndex), FxOpen: pointer(seriesOpen),
 		FxClose: pointer(releaseObject), FxFilter: pointer(seriesFilter), FxNext: pointer(seriesNext),
 		FxEof: pointer(seriesEOF), FxColumn: pointer(seriesColumn), FxRowid: pointer(seriesRowID),
 	})

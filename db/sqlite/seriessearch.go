@@ -29,6 +29,11 @@ var seriesConditions = []uint8{
 	lib.SQLITE_INDEX_CONSTRAINT_LE, lib.SQLITE_INDEX_CONSTRAINT_LT,
 }
 
+// seriesConnectTyped gives the value a type, so that the conditions which SQLite tests agree with comparedNumber.
+func seriesConnectTyped(tls *libc.TLS, db, _ uintptr, _ int32, _, table, _ uintptr) int32 {
+	return declareTableFunction(tls, db, table, "CREATE TABLE x(value INTEGER, start HIDDEN, stop HIDDEN, step HIDDEN)")
+}
+
 // seriesBestSearch adds the conditions on the value, or the rowid, and their order to the plan of seriesBestIndex.
 func seriesBestSearch(tls *libc.TLS, table, plan uintptr) int32 {
 	if rc := seriesBestIndex(tls, table, plan); rc != lib.SQLITE_OK {

@@ -61,15 +61,10 @@ func TestSeriesSearch(t *testing.T) {
 		l.must(e, "drop table if exists t; create table t(value integer); insert into t select * from "+series)
 		for range 200 {
 			query := "select value from %s where 1"
-			conditions := rng.IntN(4)
-			for range conditions {
-				query += " and value " + pick("=|<|<=|>|>=|in") + " (" + pick(operands) + ")"
+			for range rng.IntN(4) {
+				query += pick(" and| and| and not") + " value " + pick("=|<|<=|>|>=|<>|in") + " (" + pick(operands) + ")"
 			}
-			// SQLite puts the constant of an equality into the other conditions. The column has no type, as in sqlite3,
-			// so no text is converted there.
-			if conditions > 1 && (strings.Contains(query, " = ") || strings.Contains(query, " in ")) {
-				query = strings.NewReplacer("'3'", "3", "' 3e0'", "3e0").Replace(query)
-			}
+			query += pick("||| and value in (3, '3', 3.0)")
 			query += pick("| order by value| order by value desc") + pick("| limit 2 offset 1")
 			got, want := rowsOf(t, e, fmt.Sprintf(query, series)), rowsOf(t, e, fmt.Sprintf(query, "t"))
 			if got != want {
