@@ -23,7 +23,9 @@ func TestRevokeRole(t *testing.T) {
 	readers := []string{issue("user token ann --role read"), issue("user token ann --role read")}
 	o.must("user revoke ann --role read")
 	expect(revoked, readers...)
-	mustContain(t, o.command("user revoke ann --role read").output(t, 1), "no token with the role read")
+	o.must("user revoke ann --role read") // a script may repeat it
+	o.must("user add bob")
+	mustContain(t, o.command("user revoke bob --role admin").output(t, 1), "no token with the role admin")
 	expect(valid, admin, writer)
 	o.must("user revoke ann --role admin")
 	expect(revoked, admin)

@@ -173,7 +173,7 @@ func (c *caller) revokeRole(ctx context.Context, term raft.Term, name, role stri
 	case isUserRole && user.Certified >= user.Since:
 		failed = fault.Protocol("%s has certificates with the role %s, which end only together with all tokens, and "+
 			"nothing was revoked: omit the role, or revoke single tokens by their ids", name, role)
-	case len(found) == 0:
+	case storedRole(role) > uint32(user.Role): // a demoted user keeps the credentials that the caller means
 		failed = fault.Protocol("%s has no token with the role %s, and nothing was revoked: "+
 			"`rsqld user tokens %[1]s` lists them", name, role)
 	default:
