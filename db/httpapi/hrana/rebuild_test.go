@@ -308,3 +308,13 @@ func TestPragmaInPool(t *testing.T) {
 		s.expectState(t, []string{blog})
 	})
 }
+
+// Without its pragma, a rebuild that renames first would leave references to the table that it drops.
+func TestLostPragmaBeforeMovingAside(t *testing.T) {
+	withStreamIdle(t, 1, time.Minute, func(t *testing.T, s *servers) {
+		s.alone(t, 1, blog)
+		s.alone(t, 1, legacyOn)
+		s.pipeline(t, 1, executeBody("alter table user rename to User_Old")).expect(t, http.StatusOK, legacyRemedy)
+		s.alone(t, 1, "alter table user rename to person")
+	})
+}

@@ -113,7 +113,7 @@ func (r *run) checkAtomic(ctx context.Context, begin, commit int) (singly bool, 
 	for i := begin + 1; i < commit; i++ {
 		s := &r.steps[i]
 		setsLegacy = setsLegacy || sqltext.PragmaWithValue(s.sql) == legacyAlterTable
-		if _, renames := stateless.RenamedTable(s.sql); renames && setsLegacy {
+		if _, _, renames := stateless.RenamedTable(s.sql); renames && setsLegacy {
 			continue
 		}
 		if err := r.stream.checkLosses(ctx, s); err != nil {

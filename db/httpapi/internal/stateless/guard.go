@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
@@ -73,8 +74,8 @@ func (g Guard) Check(ctx context.Context, statement string, args []any) (Hazard,
 	if table, drops := droppedTable(statement); drops {
 		return g.checkDrop(ctx, table)
 	}
-	if table, renames := RenamedTable(statement); renames {
-		return g.checkRename(ctx, table)
+	if table, to, renames := RenamedTable(statement); renames {
+		return g.checkRename(ctx, table, to)
 	}
 	children, err := g.ActedOn(ctx, statement, args)
 	if err != nil {
@@ -130,7 +131,7 @@ func (g Guard) checkDrop(ctx context.Context, table string) (Hazard, error) {
 }
 
 // checkRename checks whether a renaming would change a definition that the lost PRAGMA legacy_alter_table would keep.
-func (g Guard) checkRename(ctx context.Context, table string) (Hazard, error) {
+func (g Guard) checkRename(ctx context.Context, table, to string) (Hazard, error) {
 	if _, isLost := g.lost(LegacyAlterTable); !isLost {
 		return Hazard{}, nil
 	}
@@ -148,7 +149,8 @@ func (g Guard) checkRename(ctx context.Context, table string) (Hazard, error) {
 		return Hazard{}, err
 	}
 	_, lostKeys := g.lost(ForeignKeys)
-	keepsReferences := lostKeys || values[ForeignKeys] == ProtectiveValues[ForeignKeys]
+	keepsReferences := lostKeys || values[ForeignKeys] == ProtectiveValues[ForeignKeys] ||
+		model.MovesAside(sqltext.FoldName(table), sqltext.FoldName(to))
 	for _, o := range objects {
 		kind, name, owner, definition, refers := o[0], o[1], o[2], o[3], o[4] == "1"
 		uses := countName(definition, table)

@@ -14,14 +14,17 @@ func droppedTable(statement string) (table string, ok bool) {
 	return takeTable(&s)
 }
 
-// RenamedTable returns the former name in an ALTER TABLE that renames a table.
-func RenamedTable(statement string) (table string, ok bool) {
+// RenamedTable returns the old and the new name in ALTER TABLE ... RENAME TO.
+func RenamedTable(statement string) (table, to string, ok bool) {
 	s := sqltext.NewScanner(sqltext.Skip(statement))
 	if !s.Take("alter") || !s.Take("table") {
-		return "", false
+		return "", "", false
 	}
-	table, ok = takeTable(&s)
-	return table, ok && s.Take("rename") && s.Take("to")
+	if table, ok = takeTable(&s); !ok || !s.Take("rename") || !s.Take("to") {
+		return "", "", false
+	}
+	to, ok = s.Next().Name()
+	return table, to, ok
 }
 
 // takeTable reads the name of a table, which may follow that of a schema.

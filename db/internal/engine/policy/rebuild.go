@@ -62,7 +62,7 @@ func (p *Preparer) noteRenaming(text string) {
 	}
 	_, to := qualifiedName(&s)
 	f.Renamed = Renaming{from, to}
-	if p.Conn.LegacyAlterTable() && p.HasKeysByDefault() && hasAffixes(to, from, oldAffixes) {
+	if p.Conn.LegacyAlterTable() && p.HasKeysByDefault() && model.MovesAside(from, to) {
 		f.Rebuilt = from
 	}
 }

@@ -73,7 +73,8 @@ func (d *drop) isCopy(other storedTable, columns []string) (bool, error) {
 	shared := slices.DeleteFunc(slices.Clone(theirs), func(c string) bool { return !slices.Contains(columns, c) })
 	similar := 2*len(shared) > min(len(columns), len(theirs))
 	sameCount := fmt.Sprintf("(SELECT count(*) FROM %s) = (SELECT count(*) FROM %s)", d.table, other)
-	named := hasAffixes(other.name, d.table.name, newAffixes) || hasAffixes(d.table.name, other.name, oldAffixes)
+	named := model.HasAffixes(other.name, d.table.name, newAffixes) ||
+		model.HasAffixes(d.table.name, other.name, oldAffixes)
 	switch fresh := d.created[other.name] && !d.created[d.table.name]; {
 	case named && (d.isChecked || similar || slices.Contains(shared, d.key)):
 		return true, nil
@@ -91,16 +92,6 @@ func (d *drop) isCopy(other storedTable, columns []string) (bool, error) {
 		return d.holds("%s AND %s", d.sameRows(other, shared), sameCount)
 	}
 	return d.holds("%s", d.sameRows(other, shared))
-}
-
-// hasAffixes reports whether a name consists of a base and affixes.
-func hasAffixes(name, base string, affixes *regexp.Regexp) bool {
-	for _, at := range []int{strings.Index(name, base), strings.LastIndex(name, base)} {
-		if at >= 0 && affixes.MatchString(name[:at]+name[at+len(base):]) {
-			return true
-		}
-	}
-	return false
 }
 
 // sameRows returns the condition that another table has rows, and that the table has the first ones too.

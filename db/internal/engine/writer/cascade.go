@@ -20,7 +20,9 @@ type cascade struct {
 	// byDefault reports that the session has not asked for foreign keys.
 	byDefault bool
 	// views contains the definitions of the views, through which rows may have been copied.
-	views    []string
+	views []string
+	// newer contains the folded names of the tables that were created after it, and that its actions do not reach.
+	newer    []string
 	children []changedChild
 }
 
@@ -28,6 +30,8 @@ type cascade struct {
 type changedChild struct {
 	name          string
 	before, after childSize
+	// parents contains the folded names of the tables to which it has referred.
+	parents []string
 }
 
 // childSize measures what actions can take from a table.
@@ -46,14 +50,22 @@ func (c changedChild) changed() int64 {
 	return c.before.references - c.after.references
 }
 
-// isWrittenAgain reports whether the table has got rows or references back, or has given up the key. To rebuild it
-// from what the cascade has left does not count.
-func (c changedChild) isWrittenAgain(now childSize) bool {
+// isWrittenAgain reports whether the table has got its rows or references back, or has given up the key. A part of them
+// suffices only if it was selected from a backup: a few new rows do not show that the program expects the loss.
+func (c changedChild) isWrittenAgain(now childSize, usesBackup bool) bool {
 	if c.after.rows < c.before.rows {
-		return now.rows > c.after.rows
+		return now.rows >= c.before.rows || usesBackup && now.rows > c.after.rows
 	}
-	return now.references > c.after.references || now.keys < c.after.keys
+	return now.references >= c.before.references || usesBackup && now.references > c.after.references ||
+		now.keys < c.after.keys
 }
+
+// parentsOf returns the tables to which the table ?1 refers.
+const parentsOf = `SELECT DISTINCT lower("table") FROM builtin.pragma_foreign_key_list(?1, 'main') ORDER BY 1`
+
+// newerTables returns the tables that were created after the table ?1.
+const newerTables = `SELECT lower(name) FROM main.sqlite_schema WHERE type = 'table'
+	AND rowid > (SELECT rowid FROM main.sqlite_schema WHERE type = 'table' AND lower(name) = ?1)`
 
 // reachedTables returns the other tables that actions can change when rows of the table ?1 are deleted.
 const reachedTables = `WITH RECURSIVE actions(child, parent) AS MATERIALIZED (
@@ -85,8 +97,16 @@ func (w *Writer) beginCascade() (*cascade, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.children = append(c.children, changedChild{name: name, before: size})
+		parents, err := w.definitionTexts(parentsOf, name)
+		if err != nil {
+			return nil, err
+		}
+		c.children = append(c.children, changedChild{name: name, before: size, parents: parents})
 	}
+	if c.newer, err = w.definitionTexts(newerTables, table); err != nil {
+		return nil, err
+	}
+	c.newer = slices.DeleteFunc(c.newer, func(name string) bool { return slices.Contains(children, name) })
 	if len(w.migration.cascades) == 0 {
 		c.views, err = w.definitionTexts("SELECT sql FROM main.sqlite_schema WHERE type = 'view' ORDER BY name")
 	}
@@ -128,7 +148,9 @@ func (w *Writer) reportCascades(r *model.Result) {
 type tracedCascade struct {
 	cascade
 	dropped *tracedTable
-	changed []*tracedTable // in the order of children
+	// changed has the order of children, and so has backups: the tables that had received their rows before.
+	changed []*tracedTable
+	backups [][]*tracedTable
 }
 
 // checkCascades returns an error if a cascade has turned out to be part of a rebuild.
@@ -161,6 +183,7 @@ func (c cascade) trace(l lineage) tracedCascade {
 	t := tracedCascade{cascade: c, dropped: traced(l.main, c.table)}
 	for _, child := range c.children {
 		t.changed = append(t.changed, traced(l.main, child.name))
+		t.backups = append(t.backups, l.copiesOf(traced(l.main, child.name)))
 	}
 	if c.lookalike != "" {
 		traced(l.main, c.lookalike).sources[t.dropped] = true
@@ -172,23 +195,51 @@ func (c cascade) trace(l lineage) tracedCascade {
 //
 // The statements do not show a copy that an earlier request has made, or one that has passed through the client. So any
 // table counts that has existed beside the dropped one and has then been renamed to it. Only a session that has asked
-// for foreign keys can put a table of its transaction in place, and keep the actions.
+// for foreign keys can put a table of its transaction in place, and keep the actions. In other sessions, any newer
+// table of an earlier request counts too.
 func (c tracedCascade) isCopiedInto(origins map[*tracedTable]bool) bool {
 	wasDropped := func(name string) bool { return slices.Contains(c.dropped.names, name) }
 	for t := range origins {
 		mayBeCopy := t.created == 0 || t.created <= c.position && c.byDefault
-		if t == c.dropped || mayBeCopy && slices.ContainsFunc(t.names[1:], wasDropped) {
+		mayBeBackup := t.created == 0 && c.byDefault && slices.Contains(c.newer, t.name())
+		if t == c.dropped || mayBeBackup || mayBeCopy && slices.ContainsFunc(t.names[1:], wasDropped) {
 			return true
 		}
 	}
 	return false
 }
 
+// checkCascade checks each table that may have taken the place of the dropped one: by getting its name, or as a new
+// parent of a changed table.
 func (w *Writer) checkCascade(l lineage, c tracedCascade) error {
-	successor := l.heir(c.dropped)
-	if successor == nil {
-		return nil
+	if successor := l.heir(c.dropped); successor != nil {
+		return w.checkSuccessor(l, c, successor)
 	}
+	for i, child := range c.children {
+		heir := l.heir(c.changed[i])
+		if heir == nil {
+			continue
+		}
+		parents, err := w.definitionTexts(parentsOf, heir.name())
+		if err != nil {
+			return err
+		}
+		for _, name := range parents {
+			parent := l.main[name]
+			if parent == nil || slices.Contains(child.parents, name) ||
+				slices.Contains(child.parents, parent.names[0]) {
+				continue
+			}
+			if err := w.checkSuccessor(l, c, parent); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// checkSuccessor returns an error if a table is a copy of the dropped one, and referring rows are lost.
+func (w *Writer) checkSuccessor(l lineage, c tracedCascade, successor *tracedTable) error {
 	origins := successor.origins()
 	if !c.isCopiedInto(origins) {
 		return nil
@@ -205,14 +256,16 @@ func (w *Writer) checkCascade(l lineage, c tracedCascade) error {
 		if heir == nil && origins[c.changed[i]] { // the copy has referred to its original
 			heir = successor
 		}
-		if heir == nil || !filled && heir != successor {
+		if heir == nil || heir.emptied > c.position || !filled && heir != successor {
 			continue
 		}
 		now, err := w.measureChild(heir.name())
 		if err != nil {
 			return err
 		}
-		if !child.isWrittenAgain(now) {
+		sources := heir.origins()
+		usesBackup := slices.ContainsFunc(c.backups[i], func(t *tracedTable) bool { return sources[t] })
+		if !child.isWrittenAgain(now, usesBackup) {
 			return foreignKeyError(fmt.Sprintf(": DROP TABLE %s has deleted or changed %d referring rows of %s, "+
 				"although a copy has taken its place, so the transaction was rolled back; to keep these rows, run "+
 				"PRAGMA foreign_keys=off on the same connection and before BEGIN; if they should change, run "+

@@ -41,6 +41,12 @@ func TestCascades(t *testing.T) {
 			create table main.p(id primary key, n); insert into main.p select * from p`, true},
 		"child rebuilt later": {"", copied + replace + `create table y as select * from c; drop table c;
 			alter table y rename to c`, true},
+		"one new child":    {"", copied + replace + "insert into c values (1)", true},
+		"some deleted":     {"", copied + replace + "delete from c where p = 1", true},
+		"renamed further":  {"", copied + replace + "alter table p rename to q", true},
+		"converted backup": {copied, refill, true},
+		"copy keeps its name": {"", copied + `drop table p; create table y(p references x);
+			insert into y select * from c; drop table c; alter table y rename to c`, true},
 
 		"new rows":        {"", again + "insert into p values (1)", false},
 		"archived":        {"", copied + again + "insert into p values (1)", false},
@@ -48,9 +54,14 @@ func TestCascades(t *testing.T) {
 		"column named so": {"", asked + other + "insert into x select p, p, p from c order by 1, p;" + replace, false},
 		"empty successor": {other, replace, false},
 		"DELETE first":    {"", copied + "delete from p;" + replace, false},
-		"written again":   {"", copied + replace + "insert into c values (1)", false},
-		"child dropped":   {"", copied + replace + "drop table c", false},
-		"child reset":     {"", copied + replace + "drop table c; create table c(p)", false},
+		"written again":   {"", copied + replace + "insert into c values (1), (2)", false},
+		"child emptied":   {"", copied + replace + "delete from c; insert into c values (1)", false},
+		"restored in part": {"", "create temp table b as select * from c;" + copied + replace +
+			"insert into c select * from b where p = 1", false},
+		"merged into another parent": {other + "alter table c add x references x",
+			"insert into x select id, n, 0 from p; drop table p", false},
+		"child dropped": {"", copied + replace + "drop table c", false},
+		"child reset":   {"", copied + replace + "drop table c; create table c(p)", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			forVersions(t, 6, func(t *testing.T, f *fixture) {
@@ -119,6 +130,31 @@ func TestCensusAccepts(t *testing.T) {
 		f.must(`create table new_user(id primary key); insert into new_user select id from user; drop table user;
 			alter table new_user rename to user`, work)
 	}
+}
+
+// The usual rebuild does not read unrelated tables.
+func TestRebuildBesideLargeTable(t *testing.T) {
+	t.Parallel()
+	const rows = 50000
+	f := newFixture(t, model.NewestVersion)
+	f.must(blog + fmt.Sprintf(`create table shop(id primary key); create table sale(s references shop);
+		insert into shop values (1); insert into sale select 1 from generate_series(1, %d)`, rows))
+	const rebuild = `create table new_user(id primary key); insert into new_user select id from user; drop table user;
+		alter table new_user rename to user`
+	if steps := f.must(rebuild, rebuild, "insert into shop values (2)").Steps; steps > rows {
+		t.Errorf("it takes %d steps", steps)
+	}
+	f.expect("select count(*) from post", 2)
+}
+
+// A name with a version is one that a table keeps, so its references follow it.
+func TestRenameToVersion(t *testing.T) {
+	t.Parallel()
+	forVersions(t, 6, func(t *testing.T, f *fixture) {
+		f.must("create table p(id primary key); create table c(p references p); insert into p values (1)")
+		f.must("pragma legacy_alter_table=on; alter table p rename to p_v2")
+		f.must("insert into c values (1)")
+	})
 }
 
 // A lineage accepts any text.

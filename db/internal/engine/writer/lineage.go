@@ -20,6 +20,8 @@ type tracedTable struct {
 	sources map[*tracedTable]bool
 	// created is the number of the statement that has created it, from 1, or 0 if it is older than the transaction.
 	created int
+	// emptied is the number of the last DELETE without a condition, or 0.
+	emptied int
 }
 
 func newLineage() lineage {
@@ -48,6 +50,10 @@ func (l lineage) add(sql string, number int) {
 		}
 		s.Take("into")
 		l.addSources(traced(l.resolve(&s)), sql)
+	case verb.Is("delete") && s.Take("from"):
+		if t := traced(l.resolve(&s)); s.Rest() == "" {
+			t.emptied = number
+		}
 	case !s.Take("table", "view"):
 	case verb.Is("create"):
 		schema, name := l.resolve(&s)
@@ -116,6 +122,18 @@ func (l lineage) heir(t *tracedTable) *tracedTable {
 		}
 	}
 	return nil
+}
+
+// copiesOf returns the other tables that have received rows of t so far, in any order.
+func (l lineage) copiesOf(t *tracedTable) (copies []*tracedTable) {
+	for _, schema := range []map[string]*tracedTable{l.main, l.temporary} {
+		for _, other := range schema {
+			if other != t && other.origins()[t] {
+				copies = append(copies, other)
+			}
+		}
+	}
+	return copies
 }
 
 func (t *tracedTable) name() string { return t.names[len(t.names)-1] }

@@ -28,8 +28,10 @@ type migrationState struct {
 	// rebuilt contains the tables that have lost their names without foreign keys.
 	rebuilt []rebuiltTable
 	// census replaces SQLite's count of violations, unless it is nil.
-	census   *census
-	cascades []cascade
+	census *census
+	// postponesCensus reports that one table is rebuilt, and that SQLite's count has been 0 since.
+	postponesCensus bool
+	cascades        []cascade
 }
 
 type savedMigration struct {

@@ -45,6 +45,8 @@ func (w *Writer) noteCreation(f *policy.Analysis) {
 // A census contains the orphans of all keys. SQLite has one count of violations for all of them. It subtracts the
 // children of a rebuilt table when their parents return, although it has never added them. So from the first rebuild
 // on, only the rows tell whether any key is violated.
+//
+// It reads all tables with keys. The usual rebuild needs none: its copy gets the name before any row changes.
 type census struct {
 	// found contains the orphans by the folded name of their parent.
 	found map[string]orphans
@@ -68,6 +70,14 @@ func total(found map[string]orphans) (n int64) {
 // takeCensus precedes a write with foreign keys. It counts the orphans if SQLite's count may become wrong.
 func (w *Writer) takeCensus() error {
 	f, m := &w.Preparer.Analysis, &w.migration
+	if m.postponesCensus {
+		if m.isRebuilt(f.Renamed.To) && f.Rebuilt == "" {
+			return nil
+		}
+		if err := w.takePostponedCensus(); err != nil {
+			return err
+		}
+	}
 	parent := f.Rebuilt
 	if f.DefersDrop {
 		parent = f.DroppedTable()
@@ -79,6 +89,10 @@ func (w *Writer) takeCensus() error {
 	if err != nil {
 		return err
 	}
+	if pending == 0 && len(m.rebuilt) == 0 && !f.DefersDrop {
+		m.postponesCensus = true
+		return w.noteRebuilt(parent)
+	}
 	found, err := w.countOrphans("")
 	if err != nil {
 		return err
@@ -87,6 +101,26 @@ func (w *Writer) takeCensus() error {
 	if parent != "" && !m.isRebuilt(parent) {
 		m.rebuilt = append(m.rebuilt, rebuiltTable{parent, found[parent].count})
 	}
+	return nil
+}
+
+// takePostponedCensus forgets the rebuild if all parents are back. Otherwise it takes the census of the time before it.
+func (w *Writer) takePostponedCensus() error {
+	m := &w.migration
+	table := m.rebuilt[0]
+	found, err := w.countOrphans(table.name)
+	if err != nil {
+		return err
+	}
+	if found[table.name].count <= table.orphans {
+		m.rebuilt, m.postponesCensus = nil, false
+		return nil
+	}
+	if found, err = w.countOrphans(""); err != nil {
+		return err
+	}
+	found[table.name] = orphans{count: table.orphans}
+	m.census, m.postponesCensus = &census{found, total(found)}, false
 	return nil
 }
 
