@@ -104,3 +104,24 @@ func TestGrowingBlock(t *testing.T) {
 		t.Errorf("%d bytes remain charged", account.Used()-before)
 	}
 }
+
+// Wherever the budget ends while a connection is opened, the error names it, and no memory remains.
+func TestOpenWithoutMemory(t *testing.T) {
+	path := tempFile(t)
+	mustExec(t, mustOpen(t, path, WriterOptions(NewClock())), "CREATE TABLE t(a)")
+	for room := int64(0); ; room += 256 {
+		b, o := memory.New(memory.Least), ReaderOptions()
+		o.Memory = &b.Requests
+		b.Requests.Take(b.Room() - room)
+		c, err := Open(path, o)
+		if err == nil {
+			if err := c.Close(); err != nil {
+				t.Error(err)
+			}
+			return
+		}
+		if !errors.Is(err, memory.ErrExhausted) || b.Room() < room-keptDescriptor {
+			t.Fatalf("with %d bytes, %d are free after %v", room, b.Room(), err)
+		}
+	}
+}

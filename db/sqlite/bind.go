@@ -148,12 +148,12 @@ func (s *Stmt) ParamNames() []string {
 		}
 		return names
 	}
-	if len(names) == 0 || *s.c.lib.Names.of(s.handle) == 0 {
+	if len(names) == 0 || *s.c.lib.Extended.Names.of(s.handle) == 0 {
 		return names
 	}
 	// The list consists of integers: its capacity, its length, and for each name a number, a length and the text
 	// (util.c).
-	address := *s.c.lib.Names.of(s.handle)
+	address := *s.c.lib.Extended.Names.of(s.handle)
 	list := unsafe.Slice(at[int32](address), *at[int32](address + 4))
 	for i := int32(2); int(i) < len(list); i += list[i+1] {
 		if name := &names[list[i]-1]; *name == "" {

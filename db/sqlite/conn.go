@@ -109,6 +109,9 @@ func Open(path string, o Options) (*Conn, error) {
 	c.cache = newCache(size)
 	openConns.Store(c.tls, c)
 	if err := c.open(path, o); err != nil {
+		if refused := c.thread.exhausted(); refused != nil {
+			err = fmt.Errorf("%w: %w", err, refused)
+		}
 		return nil, errors.Join(fmt.Errorf("opening database %q: %w", path, err), c.Close())
 	}
 	return c, nil

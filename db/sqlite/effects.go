@@ -70,7 +70,7 @@ func mirrorsRows(table []byte) bool {
 // mayTruncate reports whether the statement may delete all rows of a table at once, as commands of FTS5 do too. SQLite
 // would delete them one by one if it compiled the statement again under showValues.
 func (s *Stmt) mayTruncate() bool {
-	codes, isTrigger := &s.c.lib.Opcodes, false
+	codes, isTrigger := &s.c.lib.Extended.Opcodes, false
 	for program := range s.programs() {
 		for i := range program {
 			if code := program[i].opcode; code == codes.Clear || code == codes.VUpdate && !isTrigger {

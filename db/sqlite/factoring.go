@@ -87,7 +87,7 @@ func isConstant(t sqltext.Token) bool {
 
 // stopFactoring clears Parse.okConstFactor of the statement that is being compiled. SelfTest checks its position.
 func (c *Conn) stopFactoring() {
-	bitFields := uintptr(c.lib.OnConflict+2) &^ 1
+	bitFields := uintptr(c.lib.Extended.OnConflict+2) &^ 1
 	okConstFactor := uint16(1 << 7)
 	if isBigEndian := binary.NativeEndian.Uint16([]byte{0, 1}) == 1; isBigEndian {
 		okConstFactor = 1 << 8
@@ -122,7 +122,7 @@ func testFactoring(c *Conn, _ *Clock) error {
 func (s *Stmt) factored() (count int) {
 	program := s.c.lib.program(s.handle)
 	for _, op := range program[program[0].p2:] {
-		if op.opcode == s.c.lib.Opcodes.Integer {
+		if op.opcode == s.c.lib.Extended.Opcodes.Integer {
 			count++
 		}
 	}

@@ -43,8 +43,8 @@ func (c *Conn) Footprint() (f Footprint) {
 		return f
 	}
 	// The connection's header of the log includes the frames of its transaction, and the shared header does not.
-	shared := at[lib.TWalIndexHdr](*at[uintptr](*c.lib.WALIndex.of(p.FpWal)))
-	frames, committed := int64(*c.lib.Frames.of(p.FpWal)), int64(shared.FmxFrame)
+	shared := at[lib.TWalIndexHdr](*at[uintptr](*c.lib.Extended.WALIndex.of(p.FpWal)))
+	frames, committed := int64(*c.lib.Extended.Frames.of(p.FpWal)), int64(shared.FmxFrame)
 	for page := at[lib.TPCache](p.FpPCache).FpDirty; page != 0; page = at[lib.TPgHdr](page).FpDirtyNext {
 		frames++
 	}

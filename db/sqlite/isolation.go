@@ -94,10 +94,10 @@ func (s *Stmt) stepIsolated() int32 {
 	c, x := s.c, &s.c.isolation
 	if s.nests {
 		x.nesting = true
-		c.lib.TraceV2(c.tls, c.db, lib.SQLITE_TRACE_ROW, pointer(x.onRow), 0)
+		c.lib.Extended.TraceV2(c.tls, c.db, lib.SQLITE_TRACE_ROW, pointer(x.onRow), 0)
 		defer func() {
 			x.nesting = false
-			c.lib.TraceV2(c.tls, c.db, 0, 0, 0)
+			c.lib.Extended.TraceV2(c.tls, c.db, 0, 0, 0)
 		}()
 	}
 	if c.watch.rows && s.showsValues {
@@ -135,10 +135,10 @@ func (c *Conn) renewNested(recompile bool) {
 		}
 	}
 	for handle := range c.allStatements() {
-		if *c.lib.PrepareFlags.of(handle)&lib.SQLITE_PREPARE_NO_VTAB == 0 { // only modules use this flag
+		if *c.lib.Extended.PrepareFlags.of(handle)&lib.SQLITE_PREPARE_NO_VTAB == 0 { // only modules use this flag
 			continue
 		}
-		*c.lib.Steps.of(handle) = 0
+		*c.lib.Extended.Steps.of(handle) = 0
 		if recompile {
 			const expiredAfterRun = 2 // of the bit fields in the byte after eVdbeState
 			*(c.lib.State + 1).of(handle) |= expiredAfterRun
@@ -159,14 +159,15 @@ func (c *Conn) freeIdle(handles ...*uintptr) {
 
 // isExpired reports whether Step would compile an idle statement again, although it would not compile a new one.
 func (s *Stmt) isExpired() bool {
-	return s.c.isolation.on && *s.c.lib.Marked.of(s.handle) == 0 && s.c.lib.Expired(s.c.tls, s.handle) != 0
+	l := &s.c.lib.Extended
+	return s.c.isolation.on && *l.Marked.of(s.handle) == 0 && l.Expired(s.c.tls, s.handle) != 0
 }
 
 // allStatements returns the statements of a connection, including those of its modules.
 func (c *Conn) allStatements() iter.Seq[uintptr] {
 	return func(yield func(uintptr) bool) {
-		for p := *c.lib.Statements.of(c.db); p != 0 && yield(p); {
-			p = *c.lib.NextStatement.of(p)
+		for p := *c.lib.Extended.Statements.of(c.db); p != 0 && yield(p); {
+			p = *c.lib.Extended.NextStatement.of(p)
 		}
 	}
 }

@@ -93,7 +93,7 @@ func compare[T comparable](name string, list, want []T, whole bool) error {
 }
 
 // isExtended reports whether the table has that part.
-func (t *Table) isExtended() bool { return t.Opcodes != Opcodes{} }
+func (t *Table) isExtended() bool { return t.Extended.Opcodes != Opcodes{} }
 
 func (l *Library) initialize() error {
 	tls := libc.NewTLS()

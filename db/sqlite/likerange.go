@@ -30,7 +30,7 @@ func (l *like) allowRanges(on bool) {
 // ordinary tables. Virtual tables compile statements of their own, and those that use the schema table cannot simply be
 // compiled twice.
 func (s *Stmt) mayUseRanges() (calls bool) {
-	codes := &s.c.lib.Opcodes
+	codes := &s.c.lib.Extended.Opcodes
 	const schemaRoot = 1
 	for program := range s.programs() {
 		for _, op := range program {
@@ -108,13 +108,13 @@ func (s *Stmt) hasUsableRanges() (usable bool, err error) {
 	defer plan.finalize()
 	programs := slices.Collect(plan.programs())
 	for _, trigger := range programs[1:] {
-		if len(s.c.lib.Opcodes.textRanges(trigger)) > 0 {
+		if len(s.c.lib.Extended.Opcodes.textRanges(trigger)) > 0 {
 			return false, nil // the statement could store a blob before its trigger runs
 		}
 	}
-	for _, r := range s.c.lib.Opcodes.textRanges(programs[0]) {
+	for _, r := range s.c.lib.Extended.Opcodes.textRanges(programs[0]) {
 		// SQLite ends the main search before it changes that index, but a subquery can run afterwards.
-		if s.c.lib.Opcodes.insertsInto(programs, r.root) && mayHaveSubquery(s.SQL()) {
+		if s.c.lib.Extended.Opcodes.insertsInto(programs, r.root) && mayHaveSubquery(s.SQL()) {
 			return false, nil
 		}
 		usable, err = s.c.lacksBlobs(r)
@@ -155,16 +155,16 @@ func mayHaveSubquery(sql string) bool {
 
 // explained returns a copy of the statement that has the program for its arguments, and does not execute it.
 func (s *Stmt) explained() (*Stmt, error) {
-	c, arguments := s.c, *s.c.lib.Arguments.of(s.handle)
+	c, arguments := s.c, *s.c.lib.Extended.Arguments.of(s.handle)
 	plan, err := c.bound(s.SQL())
 	if err != nil {
 		return nil, err
 	}
 	outer := c.authorizer.enter(true)
-	rc := c.lib.StmtExplain(c.tls, plan.handle, 1)
+	rc := c.lib.Extended.StmtExplain(c.tls, plan.handle, 1)
 	c.authorizer.leave(outer)
 	for i := int32(0); i < int32(s.ParamCount()) && rc == lib.SQLITE_OK; i++ {
-		rc = c.lib.BindValue(c.tls, plan.handle, i+1, arguments+uintptr(i)*unsafe.Sizeof(lib.TMem{}))
+		rc = c.lib.Extended.BindValue(c.tls, plan.handle, i+1, arguments+uintptr(i)*unsafe.Sizeof(lib.TMem{}))
 	}
 	if rc != lib.SQLITE_OK {
 		return nil, errors.Join(c.failure(rc), plan.Finalize())

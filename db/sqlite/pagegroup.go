@@ -35,7 +35,7 @@ func (t *thread) createGroup(tls *libc.TLS) error {
 		return errNoMemory
 	}
 	m := at[groupMemory](p)
-	m.group.Fmutex = t.library.MutexAlloc(tls, lib.SQLITE_MUTEX_FAST)
+	m.group.Fmutex = t.library.Extended.MutexAlloc(tls, lib.SQLITE_MUTEX_FAST)
 	if m.group.Fmutex == 0 {
 		release(tls, p)
 		return errNoMemory
@@ -55,7 +55,7 @@ func (t *thread) freeGroup(tls *libc.TLS) {
 	defer t.pages.mu.Unlock()
 	if m := t.pages.memory; m != nil {
 		t.pages.memory = nil
-		t.library.MutexFree(tls, m.group.Fmutex)
+		t.library.Extended.MutexFree(tls, m.group.Fmutex)
 		release(tls, addressOf(m))
 	}
 }

@@ -7,6 +7,9 @@ import (
 	"github.com/rsqld/rsqld/db/memory"
 )
 
+// keptDescriptor is the memory of a closed connection's file, which SQLite keeps open while another one has locks.
+const keptDescriptor = 32
+
 // unmappedTable returns a database of 4 MB whose pages are in the write-ahead log.
 func unmappedTable(t testing.TB) (path string) {
 	path = tempFile(t)
@@ -46,8 +49,7 @@ func TestPagesOfRunningReadsAreReleased(t *testing.T) {
 	err := c.Close()
 	close(steps)
 	releasing.Wait()
-	const descriptor = 32 // SQLite keeps it open while the writer has locks
-	if err != nil || budget.Requests.Used() > descriptor {
+	if err != nil || budget.Requests.Used() > keptDescriptor {
 		t.Errorf("the closed reader has %d bytes: %v", budget.Requests.Used(), err)
 	}
 }

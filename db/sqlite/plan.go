@@ -61,7 +61,7 @@ func (s *Stmt) stepPlanned() int32 {
 		s.expire()
 	}
 	rc := c.lib.Step(c.tls, s.handle)
-	if *c.lib.Compilations.of(s.handle) != p.compilations {
+	if *c.lib.Extended.Compilations.of(s.handle) != p.compilations {
 		s.takeMarks()
 	}
 	return rc
@@ -90,8 +90,8 @@ func (s *Stmt) planFits() bool {
 // takeMarks describes the program that has just been compiled for the present arguments.
 func (s *Stmt) takeMarks() {
 	c, p := s.c, &s.plan
-	marked, small := c.lib.Marked.of(s.handle), c.lib.SmallMarked.of(s.handle)
-	p.compilations, p.marked, p.small = *c.lib.Compilations.of(s.handle), *marked, *small
+	marked, small := c.lib.Extended.Marked.of(s.handle), c.lib.Extended.SmallMarked.of(s.handle)
+	p.compilations, p.marked, p.small = *c.lib.Extended.Compilations.of(s.handle), *marked, *small
 	*marked, *small = 0, 0
 	p.flags, p.length = c.compiledFlags(), c.Limit(LimitLength, -1)
 	var buffer [64]byte
@@ -112,7 +112,7 @@ func (s *Stmt) appendSeen(seen []byte) (_ []byte, complete bool) {
 		return seen, true
 	}
 	const types = lib.MEM_Null | lib.MEM_Int | lib.MEM_Real | lib.MEM_Str | lib.MEM_Blob
-	arguments := unsafe.Slice(at[lib.TMem](*s.c.lib.Arguments.of(s.handle)), s.ParamCount())
+	arguments := unsafe.Slice(at[lib.TMem](*s.c.lib.Extended.Arguments.of(s.handle)), s.ParamCount())
 	for i := range arguments {
 		bit, m := uint32(1)<<min(i, 31), &arguments[i]
 		kind, number := m.Fflags&types, (*[8]byte)(unsafe.Pointer(&m.Fu))
@@ -143,7 +143,7 @@ func (s *Stmt) appendSeen(seen []byte) (_ []byte, complete bool) {
 // hasText reports whether the programs contain a text of more than a length. SQLite compares such a text with
 // LimitLength only until a run has accepted it.
 func (s *Stmt) hasText(length int) bool {
-	codes := &s.c.lib.Opcodes
+	codes := &s.c.lib.Extended.Opcodes
 	for program := range s.programs() {
 		for _, op := range program {
 			isText := op.opcode == codes.String8 || op.opcode == codes.String
@@ -158,7 +158,7 @@ func (s *Stmt) hasText(length int) bool {
 // mayHaveCalled reports whether the planner may have called a function, to compare its result with the samples of an
 // index. That result can depend on the clock.
 func (s *Stmt) mayHaveCalled() bool {
-	codes := &s.c.lib.Opcodes
+	codes := &s.c.lib.Extended.Opcodes
 	for program := range s.programs() {
 		for _, op := range program {
 			if op.opcode == codes.Function || op.opcode == codes.PureFunc {

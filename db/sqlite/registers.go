@@ -94,7 +94,7 @@ func (s *Stmt) ShortenTexts(edit func(texts []string) error) error {
 	var addresses []uintptr
 	var texts []string
 	for _, op := range s.c.lib.program(s.handle) {
-		if op.opcode == s.c.lib.Opcodes.String8 && op.p4type == lib.P4_DYNAMIC {
+		if op.opcode == s.c.lib.Extended.Opcodes.String8 && op.p4type == lib.P4_DYNAMIC {
 			addresses, texts = append(addresses, op.p4), append(texts, goString(op.p4))
 		}
 	}

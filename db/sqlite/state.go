@@ -118,7 +118,7 @@ func (c *Conn) Savepoints() int {
 	if c.db == 0 || c.basic {
 		return 0
 	}
-	return int(*c.lib.NSavepoint.of(c.db))
+	return int(*c.lib.Extended.NSavepoint.of(c.db))
 }
 
 // DeferForeignKeys returns the value of PRAGMA defer_foreign_keys.

@@ -88,7 +88,7 @@ func (c *Conn) matchBlobs(tls *libc.TLS, ctx uintptr, argc int32, argv uintptr) 
 	// All sessions share the results of the expressions of a table, for which SQLite has an opcode of its own. An index
 	// would be corrupt if they disagreed.
 	call := at[lib.Tsqlite3_context](ctx)
-	if call.FisError != 0 || c.lib.program(call.FpVdbe)[call.FiOp].opcode != c.lib.Opcodes.PureFunc {
+	if call.FisError != 0 || c.lib.program(call.FpVdbe)[call.FiOp].opcode != c.lib.Extended.Opcodes.PureFunc {
 		return
 	}
 	if at[lib.TMem](call.FpOut).Fflags&lib.MEM_Null != 0 || c.lib.ValueInt64(tls, call.FpOut) != 0 {
@@ -102,7 +102,7 @@ func (c *Conn) demandJournal(op Op) {
 	if op != OpInsert && op != OpUpdate && op != OpDelete || c.authorizer.internal {
 		return
 	}
-	if p := *c.lib.Parse.of(c.db); *c.lib.ParseFlags.of(p)&lib.SQLITE_PREPARE_NO_VTAB == 0 { // not of a module
-		*c.lib.MultiWrite.of(p) = 1
+	if p := *c.lib.Parse.of(c.db); *c.lib.Extended.ParseFlags.of(p)&lib.SQLITE_PREPARE_NO_VTAB == 0 { // not of a module
+		*c.lib.Extended.MultiWrite.of(p) = 1
 	}
 }

@@ -24,7 +24,7 @@ type Table struct {
 
 	Handle
 	Statement
-	Extended
+	Extended Extended
 	// OuterParse is Parse.pOuterParse.
 	OuterParse Field[uintptr]
 	// ChangedTable is PreUpdate.pTab.

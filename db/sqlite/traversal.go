@@ -10,7 +10,7 @@ const AnyTree = 0
 // of a foreign key. The result is AnyTree if the statement reads a virtual table or may move a root page, and with
 // Options.Basic.
 func (s *Stmt) Traversed() (roots []int32) {
-	codes := &s.c.lib.Opcodes
+	codes := &s.c.lib.Extended.Opcodes
 	if s.handle == 0 || s.c.basic {
 		return []int32{AnyTree}
 	}

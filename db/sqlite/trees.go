@@ -6,7 +6,7 @@ import "math"
 // Several can share a bit. All bits are set for a virtual table, for a field of the header such as user_version, and
 // with Options.Basic.
 func (s *Stmt) Trees() (used, written uint64) {
-	codes := &s.c.lib.Opcodes
+	codes := &s.c.lib.Extended.Opcodes
 	if s.handle == 0 || s.c.basic {
 		return math.MaxUint64, math.MaxUint64
 	}

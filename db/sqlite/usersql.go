@@ -21,12 +21,12 @@ func (s *Stmt) NestsUserSQL() bool { return s.nests }
 // hook or a progress callback may call it.
 func (c *Conn) InNestedUserSQL() bool {
 	return c.isolation.nesting && c.running != 0 && *c.lib.NVdbeExec.of(c.db) > 1 && *c.lib.Parse.of(c.db) == 0 &&
-		*c.lib.LoadsSchema.of(c.db) == 0
+		*c.lib.Extended.LoadsSchema.of(c.db) == 0
 }
 
 // findNesting computes NestsUserSQL from the program.
 func (s *Stmt) findNesting() bool {
-	c, codes := s.c, &s.c.lib.Opcodes
+	c, codes := s.c, &s.c.lib.Extended.Opcodes
 	if c.isolation.entangled { // any statement can make a virtual table write its buffered rows
 		return true
 	}
@@ -65,7 +65,7 @@ func (c *Conn) readsUserSQL(vtable uintptr) bool {
 	name, done := c.lend(strings.ReplaceAll(strings.TrimSuffix(quoted, "'"), "''", "'"))
 	defer done()
 	for t := range tablesOf(c.schema(0)) {
-		if c.lib.StrICmp(c.tls, t.FzName, name) == 0 {
+		if c.lib.Extended.StrICmp(c.tls, t.FzName, name) == 0 {
 			return t.FeTabType != lib.TABTYP_NORM || t.FtabFlags&lib.TF_HasVirtual != 0
 		}
 	}
@@ -89,7 +89,7 @@ func (c *Conn) isEntangled() bool {
 			}
 		}
 		for p := schema.FfkeyHash.Ffirst; p != 0; p = at[lib.THashElem](p).Fnext {
-			if c.lib.StrICmp(c.tls, at[lib.THashElem](p).FpKey, t.FzName) == 0 {
+			if c.lib.Extended.StrICmp(c.tls, at[lib.THashElem](p).FpKey, t.FzName) == 0 {
 				return true
 			}
 		}
@@ -161,7 +161,7 @@ func (c *Conn) hasWrongKey(fullText string) bool {
 // fillsCache reports whether a module runs a statement only if it lacks the result in memory: that of a blob, or the
 // one for the version or the options of a full-text table.
 func (l *Library) fillsCache(stmt uintptr) bool {
-	sql := *l.Text.of(stmt)
+	sql := *l.Extended.Text.of(stmt)
 	return sql == 0 || hasPrefix(sql, "PRAGMA 'main'.data_version") || hasPrefix(sql, "SELECT k, v FROM 'main'.")
 }
 
@@ -169,8 +169,8 @@ func (l *Library) fillsCache(stmt uintptr) bool {
 // a reset counter they never call the progress callback, which does not tell its statement.
 func (c *Conn) skipCacheFill(_ *libc.TLS, _ uint32, _, stmt, _ uintptr) int32 {
 	// The statement of the user can have any text.
-	if l := c.lib; l.fillsCache(stmt) && (*l.Text.of(stmt) == 0 || *l.NVdbeExec.of(c.db) > 1) {
-		*l.Steps.of(stmt) = 0
+	if l := c.lib; l.fillsCache(stmt) && (*l.Extended.Text.of(stmt) == 0 || *l.NVdbeExec.of(c.db) > 1) {
+		*l.Extended.Steps.of(stmt) = 0
 	}
 	return 0
 }

@@ -17,7 +17,7 @@ type indexCopy struct{ from, to operation }
 // indexCopies returns the copies in the statement and its triggers. Their code opens both indexes, rewinds the source, and
 // reads its entries with RowData.
 func (s *Stmt) indexCopies() (copies []indexCopy) {
-	codes := &s.c.lib.Opcodes
+	codes := &s.c.lib.Extended.Opcodes
 	for program := range s.programs() {
 		var c indexCopy
 		for _, op := range program {

@@ -152,7 +152,8 @@ func (l *Library) fullTextFilter(tls *libc.TLS, cursor uintptr, plan int32, name
 // would undo it.
 func (l *Library) fullTextSavepoint(tls *libc.TLS, table uintptr, savepoint int32) int32 {
 	if c := connOf(tls); !c.basic {
-		if journals := l.NStatement.of(c.db); *journals > 0 && *l.NSavepoint.of(c.db)+*journals > savepoint {
+		journals := l.Extended.NStatement.of(c.db)
+		if *journals > 0 && *l.Extended.NSavepoint.of(c.db)+*journals > savepoint {
 			*journals--
 			defer func() { *journals++ }()
 		}

@@ -20,7 +20,7 @@ var reasons = []reason{
 	{"transport/wire/sqlpb", "Begin.OrderIds Begin.GetOrderIds", "only a relay knows why a transaction is concurrent"},
 	{"db/engine", "Config.Fuse", "a failed sync ends the writes to the log and to all databases"},
 	{"db/sqlite", "Options.RangesResetChanges Options.Basic Options.ScannedSeries", "the execution version selects them"},
-	{"db/sqlite", "Extended Opcodes Table.Extended", "the table of a previous SQLite is in another module"},
+	{"db/sqlite", "Extended Opcodes Table.Extended Library.Extended", "a previous SQLite is in another module"},
 	{"db/sqlite", "Effects Conn.Watch Options.WatchInexact", "only the binding sees changed rows and called functions"},
 	{"db/sqlite", "Platform Mathematics Options.Mathematics Library.Arithmetic", "commands compute like their cluster"},
 	{"db/engine", "Result.Effects Config.AnyPlatform RestoreOptions.PrepareWith", "restores run on any platform"},
