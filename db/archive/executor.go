@@ -39,6 +39,8 @@ type executor struct {
 	differing suspects
 	// inexact contains the databases that may have other results on this platform.
 	inexact map[model.DatabaseID]*inexactCall
+	// unchecked is an inexact function that was called for a release which does not name its processor, or empty.
+	unchecked string
 }
 
 // checkpoint contains the result chains of the leader at the end of a span.

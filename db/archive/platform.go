@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
+	"strings"
 
 	"github.com/rsqld/rsqld/db/archive/archivepb"
 	"github.com/rsqld/rsqld/db/command"
@@ -22,18 +24,19 @@ import (
 // ErrPlatform is wrapped, beside ErrSuspect, by the error for a database that needs the platform of its cluster.
 var ErrPlatform = errors.New("an entry depends on the platform of the cluster")
 
-// inexactCall is the first call of an inexact function in a database that no chain has confirmed.
+// inexactCall describes the calls of inexact functions in a database that no chain has confirmed.
 type inexactCall struct {
-	function, platform string
-	// first is its entry, and last the newest entry with such a call.
+	functions []string
+	platform  string
+	// first and last are the oldest and the newest entry with such a call.
 	first, last raft.Index
 	// chained reports that a result chain can confirm all these calls.
 	chained bool
 }
 
 func (c *inexactCall) Error() string {
-	return fmt.Sprintf("entry %d calls %s(), which %s may round differently than %s",
-		c.first, c.function, sqlite.Platform, cmp.Or(c.platform, "the cluster"))
+	return fmt.Sprintf("the log calls %s() in %s, which %s may round differently than %s", strings.Join(c.functions, "(), "),
+		entryRange(c.first, c.last), sqlite.Platform, cmp.Or(c.platform, "the cluster"))
 }
 
 func (c *inexactCall) Unwrap() error { return ErrPlatform }
@@ -45,13 +48,18 @@ func (x *executor) isForeign(o *archivepb.Origin) bool {
 
 // noteInexact records the inexact calls of foreign entries that were executed.
 func (x *executor) noteInexact(entries []raft.Entry, results []raft.Result) error {
-	if !x.isForeign(x.origin) {
+	isForeign := x.isForeign(x.origin)
+	if !isForeign && x.origin.GetPlatform() != "" {
 		return nil
 	}
 	for i, result := range results {
 		r, _ := result.(*model.Result)
 		if r == nil || r.Effects.Inexact == "" || r.Repeated {
 			continue
+		}
+		if !isForeign {
+			x.unchecked = cmp.Or(x.unchecked, r.Effects.Inexact)
+			break
 		}
 		c, err := command.Decode(entries[i].Data)
 		if err != nil {
@@ -60,8 +68,11 @@ func (x *executor) noteInexact(entries []raft.Entry, results []raft.Result) erro
 		entry := model.Entry{Command: c}
 		call := x.inexact[entry.Database()]
 		if call == nil {
-			call = &inexactCall{function: r.Effects.Inexact, platform: x.origin.Platform, first: r.Index, chained: true}
+			call = &inexactCall{platform: x.origin.Platform, first: r.Index, chained: true}
 			x.inexact[entry.Database()] = call
+		}
+		if !slices.Contains(call.functions, r.Effects.Inexact) {
+			call.functions = append(call.functions, r.Effects.Inexact)
 		}
 		rolledBack := r.Err != nil && !r.Partial // all chains have the error
 		call.last, call.chained = r.Index, call.chained && (r.Effects.Hash != 0 || rolledBack)

@@ -10,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/command"
 	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -37,6 +38,10 @@ func (r *Restorer) replay(ctx context.Context, set *engine.Set, h *History, p pl
 		r.advance(done, set.Applied())
 	}
 	err := x.flush(ctx)
+	if x.unchecked != "" {
+		r.warn("the last digits of results may differ unless the cluster ran on "+sqlite.Platform,
+			fmt.Errorf("an earlier release has archived writes with %s(), but not their results", x.unchecked))
+	}
 	if err == nil && set.Applied() != p.last {
 		err = fmt.Errorf("the restore ended at entry %d instead of %d", set.Applied(), p.last)
 	}

@@ -91,8 +91,8 @@ func TestRestoreFromOtherPlatform(t *testing.T) {
 	config, store := foreignNode(t, engine.NewestVersion)
 	backup, dump := filepath.Join(t.TempDir(), "b.db"), filepath.Join(t.TempDir(), "d.sql")
 	const check = `-c "select count(*) from t indexed by i where exp(x) > 0 and p = pow(exp(exp(x)), 2)"`
-	atNode(t, config, `sql -c "create table t(x, p as (pow(exp(exp(x)), 2)) stored); create unique index i on t(exp(x));`+
-		`insert into t select value / 1e4 from generate_series(1, 4500)"`,
+	atNode(t, config, `sql -c "create table t(x, p as (pow(exp(exp(x)), 2)) stored, v as (exp(-x)) unique);`+
+		`create index i on t(exp(x)); insert into t select value / 1e4 from generate_series(1, 4500)"`,
 		`backup "`+backup+`"`, `dump "`+dump+`"`, "archive snapshot")
 	for line, database := range map[string]string{
 		`restore --yes "` + backup + `"`: "default", `restore --yes "` + dump + `"`: "default",

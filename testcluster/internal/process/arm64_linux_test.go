@@ -65,7 +65,7 @@ func TestArm64(t *testing.T) {
 	arm.EventuallyValue(want, "select v from t")
 	archivedBy(t, first, store)
 	out, err := onArm("archive", "verify", store)
-	if err == nil || !strings.Contains(out, "log2(), which linux/arm64 may round differently than linux/amd64") {
+	if err == nil || !strings.Contains(out, "which linux/arm64 may round differently than linux/amd64") {
 		t.Errorf("the replay on arm64 returns %v: %s", err, out)
 	}
 

@@ -47,7 +47,9 @@ func DropInternal(conn *sqlite.Conn) error {
 // be lost.
 func RebuildIndexes(conn *sqlite.Conn) (warnings []string, err error) {
 	type index struct{ name, sql string }
-	const created = "SELECT name, sql FROM sqlite_schema WHERE type = 'index' AND sql NOT NULL"
+	// The index of a constraint has an expression only through a virtual column.
+	const created = `SELECT name, sql FROM sqlite_schema i WHERE type = 'index' AND (sql NOT NULL OR
+		EXISTS (SELECT 1 FROM builtin.pragma_table_xinfo(i.tbl_name) WHERE hidden = 2))`
 	indexes, err := model.QueryAll(conn, created, func(row *sqlite.Stmt) index {
 		return index{sqltext.QuoteName(row.ColumnText(0)), row.ColumnText(1)}
 	})
@@ -57,10 +59,11 @@ func RebuildIndexes(conn *sqlite.Conn) (warnings []string, err error) {
 	if err := conn.Exec("PRAGMA journal_mode=memory"); err != nil { // a REINDEX that fails must be undone
 		return nil, err
 	}
-	warnings = []string{"some indexes disagreed with their tables, and were rebuilt"}
+	warnings = []string{"some indexes disagreed with their tables, and were rebuilt; any on a function such as ln() " +
+		"now has the rounding of " + sqlite.Platform + ", so run REINDEX if you copy the files to another platform"}
 	for _, i := range indexes {
 		err = conn.Exec("REINDEX main." + i.name)
-		if model.SQLiteCode(err) == sqlite.CodeConstraint {
+		if model.SQLiteCode(err) == sqlite.CodeConstraint && i.sql != "" {
 			warnings = append(warnings, fmt.Sprintf("a unique index was dropped; correct the rows, and run: %s", i.sql))
 			err = conn.Exec("DROP INDEX " + i.name)
 		}
