@@ -41,6 +41,7 @@ var previous = Table{
 		reflect.TypeFor[lib.Tsqlite3_vtab](), reflect.TypeFor[lib.Tsqlite3_vtab_cursor](),
 		reflect.TypeFor[systemFile](),
 		reflect.TypeFor[lib.TPGroup](), reflect.TypeFor[lib.TPCache1](), reflect.TypeFor[lib.TPgHdr1](),
+		reflect.TypeFor[lib.Tsqlite3_index_orderby](),
 	},
 	Constants: []int{
 		lib.SQLITE_SUBTYPE, lib.SQLITE_RESULT_SUBTYPE,

@@ -17,6 +17,9 @@ type rotations struct {
 }
 
 func (r *rotations) Control(_ context.Context, verb string, args ...string) (Results, error) {
+	if verb == "self" {
+		return &fakeResults{answer: &answer{}, at: -1}, nil
+	}
 	r.asked = append(r.asked, strings.Join(append([]string{verb}, args...), " "))
 	if r.losses--; r.losses >= 0 {
 		return nil, &driver.Error{Class: driver.ClassOutcomeUnknown, Message: "lost the leader", Offset: -1}

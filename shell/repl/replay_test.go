@@ -25,7 +25,7 @@ func restoreDump(t *testing.T, dump string) (told string, conn *sqlite.Conn) {
 	r := &receiver{stdin: strings.NewReader(dump)}
 	told, err := restoreShell(t, r, nil, ".restore --yes -")
 	if err != nil {
-		if len(r.asked) > 0 {
+		if r.wasUsed() {
 			t.Errorf("%.30q is refused after %v", dump, r.asked)
 		}
 		return told, nil

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -26,6 +27,11 @@ type receiver struct {
 	// silent is set if the content of the cluster cannot be read.
 	silent bool
 	stdin  io.Reader
+}
+
+// wasUsed reports whether the shell has asked for more than the status, which tells it how to read a dump.
+func (r *receiver) wasUsed() bool {
+	return slices.ContainsFunc(r.asked, func(verb string) bool { return verb != "status" })
 }
 
 func (r *receiver) Control(ctx context.Context, verb string, args ...string) (Results, error) {
@@ -127,7 +133,7 @@ func TestRestore(t *testing.T) {
 		".restore --yes " + os.Args[0]: "is no SQLite database",
 	} {
 		r := &receiver{}
-		if told, err := restoreShell(t, r, nil, script); err == nil || !strings.Contains(told, want) || len(r.asked) != 0 {
+		if told, err := restoreShell(t, r, nil, script); err == nil || !strings.Contains(told, want) || r.wasUsed() {
 			t.Errorf("%s: %v, %v, %s", script, err, r.asked, told)
 		}
 	}
@@ -169,7 +175,7 @@ func TestRestoreSources(t *testing.T) {
 		for _, source := range []string{"-", writeFile(t, t.TempDir(), "source", content)} {
 			r := &receiver{stdin: strings.NewReader(content)}
 			told, err := restoreShell(t, r, nil, ".restore --yes "+source)
-			if (err != nil) != (refusal != "") || !strings.Contains(told, refusal) || err != nil && len(r.asked) > 0 {
+			if (err != nil) != (refusal != "") || !strings.Contains(told, refusal) || err != nil && r.wasUsed() {
 				t.Fatalf("%.20q from %s: %v, %s", content, source, err, told)
 			}
 			if err != nil {
