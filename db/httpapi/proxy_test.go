@@ -253,6 +253,39 @@ func TestProxyOutage(t *testing.T) {
 	})
 }
 
+// If an outage ends in the middle of a pipeline, the rest of a transaction that could not begin is not executed.
+func TestProxyOutageAtBegin(t *testing.T) {
+	for begin, end := range map[string]string{"begin": "commit", "savepoint s": "release s"} {
+		withProxy(t, func(c *whole.Cluster, a *application) {
+			a.request(`{"type":"store_sql","sql_id":1,"sql":"select 1"}`) // the stream stays open
+			for _, n := range c.Nodes() {
+				n.Kill()
+			}
+			a.fails("NO_QUORUM", "select * from t")
+			began := time.Now()
+			a.fails("NO_QUORUM", begin)
+			untilFailure := time.Since(began) // with the attempts to connect
+			var requests []string
+			for _, sql := range []string{begin, "insert into t values(1)", "insert into t values(2)", end} {
+				requests = append(requests, fmt.Sprintf(`{"type":"execute","stmt":{"sql":%q}}`, sql))
+			}
+			var running sync.WaitGroup
+			running.Go(func() {
+				if code := a.request(strings.Join(requests, ",")); code != "NO_QUORUM" {
+					c.Errorf("%s has the code %q", begin, code)
+				}
+				a.must("insert into t values(3)")
+			})
+			time.Sleep(untilFailure + driver.DefaultBusyTimeout/2)
+			for _, n := range c.Nodes() {
+				n.Start()
+			}
+			running.Wait()
+			expectStored(c, 3)
+		})
+	}
+}
+
 // proxyOf returns a service whose requests go to a proxy in front of the node.
 func proxyOf(s *service, o httpapi.ProxyOptions) *service {
 	p := *s

@@ -41,6 +41,9 @@ func proxyCommand() command {
 					}
 					*address = args[0]
 				}
+				if o.Wait == 0 && onCommandLine(flags, "wait") {
+					return usageError("--wait is zero: give a duration like 100ms, or omit it for 10s")
+				}
 				o.Logger = newLogger(e.Stderr, "info", *format)
 				return e.proxy(ctx, *address, *listen, o)
 			}

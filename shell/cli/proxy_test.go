@@ -12,6 +12,7 @@ func TestProxyUsage(t *testing.T) {
 		"port":                          {"127.0.0.1:0"},
 		"at least 96 MiB":               {"--memory", "1MiB"},
 		"negative":                      {"--wait=-1s"},
+		"--wait is zero":                {"--wait=0"},
 		"the fingerprint has 3":         {"--fingerprint", "abc"},
 	} {
 		newWorld(append([]string{"proxy"}, args...)...).expect(t, exitUsage, "", says)

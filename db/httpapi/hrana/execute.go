@@ -146,14 +146,14 @@ func (r *run) statement(ctx context.Context, i int) error {
 		request.SQL, request.ReadOnly = "BEGIN", true
 	}
 	if err := r.stream.checkLosses(ctx, s); err != nil {
-		return r.fail(i, failureOf(err))
+		return r.refuse(i, err)
 	}
 	results, err := r.stream.conn.Execute(ctx, request)
 	if driver.IsOutage(err) && r.stream.setUpAlone(s.sql) {
 		return r.empty(i, i+1)
 	}
 	if err != nil {
-		return r.fail(i, failureOf(err))
+		return r.refuse(i, err)
 	}
 	if err := r.result(i, results); err != nil {
 		return errors.Join(err, results.Close())
@@ -169,6 +169,15 @@ func (r *run) statement(ctx context.Context, i int) error {
 	return nil
 }
 
+// refuse sends the error of a statement that has no results.
+func (r *run) refuse(i int, err error) error {
+	failed, begins := failureOf(err), sqltext.First(r.steps[i].sql).Is("begin", "savepoint")
+	if begins && driver.IsOutage(err) && r.autocommit() {
+		r.stream.unbegun = failed
+	}
+	return r.fail(i, failed)
+}
+
 // commit executes a COMMIT.
 func (r *run) commit(ctx context.Context, i int) error {
 	conn := r.stream.conn
@@ -178,8 +187,6 @@ func (r *run) commit(ctx context.Context, i int) error {
 		failed := failureOf(err)
 		switch ended := begun && conn.Transaction() == driver.TxNone; {
 		case r.stream.lost != nil && failed.Code != codeUnknown, ended && r.stream.resumed && failed.isLoss():
-			r.stream.loss = lossEnded
-		case ended && r.stream.hasPaused && failed.Code == codeBusy: // it has yielded to another writer
 			r.stream.loss = lossEnded
 		case ended:
 			r.setUndone(failed)

@@ -24,7 +24,8 @@ func (l *streams) isWaiting(s *stream, turn uint32) bool {
 // stopWaiting ends the timer and the pause of a stream. The caller holds the mutex.
 func (l *streams) stopWaiting(s *stream) {
 	s.idle.Stop()
-	if s.hasPaused {
+	if s.isPaused {
+		s.isPaused = false
 		l.paused = slices.DeleteFunc(l.paused, func(p *stream) bool { return p == s })
 	}
 }
@@ -36,7 +37,7 @@ func (l *streams) pause(s *stream, turn uint32) {
 		if !l.isWaiting(s, turn) {
 			return nil
 		}
-		s.hasPaused, s.idle = true, time.AfterFunc(transactionIdle-l.idle, func() { l.expire(s, turn) })
+		s.isPaused, s.idle = true, time.AfterFunc(transactionIdle-l.idle, func() { l.expire(s, turn) })
 		if l.paused = append(l.paused, s); len(l.paused) <= maxPaused {
 			return nil
 		}

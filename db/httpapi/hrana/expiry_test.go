@@ -38,6 +38,18 @@ func TestPausedTransaction(t *testing.T) {
 	})
 }
 
+// A stream also continues without ROLLBACK if its transaction has yielded to a writer before it was paused.
+func TestCommitAfterYielding(t *testing.T) {
+	withServers(t, 1, func(t *testing.T, s *servers) {
+		s.pipeline(t, 1, executeBody("create table t(a)"))
+		c := &lifelong{t: t, servers: s, node: 1, form: "execute", token: tokenOf(t, s.pipeline(t, 1, beginBody))}
+		s.pipeline(t, 1, executeBody("insert into t values(2)"))
+		c.send("commit", "it was idle")
+		c.send("insert into t values(3)", "")
+		s.expectRows(t, 1, 2)
+	})
+}
+
 // Abandoned transactions yield to new streams of their user, and displace none of another user.
 func TestAbandonedStreams(t *testing.T) {
 	withServers(t, 1, func(t *testing.T, s *servers) {

@@ -149,7 +149,7 @@ func (h *handler) streamOf(w http.ResponseWriter, r *http.Request, body content,
 	if s == nil {
 		return nil, failed
 	}
-	s.expanded, s.level = expanded, level
+	s.expanded, s.level, s.unbegun = expanded, level, nil
 	if hasState {
 		s.continued, s.loss = true, loss
 		if failed = restore(s.conn, state); failed != nil {

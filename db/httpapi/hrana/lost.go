@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"hash/crc32"
+	"strings"
 
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
@@ -58,9 +59,13 @@ func (s *stream) lastRelease() savepointHash {
 // awaitsRelease reports whether RELEASE can end a lost transaction. A state token has no room for its savepoint.
 func (s *stream) awaitsRelease() bool { return s.loss.pending() && s.lostSavepoint != 0 }
 
-// answerLost answers a step that belongs to a lost transaction. Other steps are left to the caller.
+// answerLost answers a step that belongs to a lost transaction, or follows one that could not begin. Other steps are
+// left to the caller.
 func (r *run) answerLost(ctx context.Context, i int) (answered bool, err error) {
 	s, sql := r.stream, r.steps[i].sql
+	if s.unbegun != nil {
+		return true, r.fail(i, s.unbegun)
+	}
 	if s.loss == noLoss || s.lone != nil && s.lone.done { // a repeated COMMIT has the result of the first
 		return false, nil
 	}
@@ -124,7 +129,10 @@ func (s *stream) lossFailure() *failure {
 	return &failure{Code: codeBusy, Message: cause + "retry it, unless you have sent its COMMIT before"}
 }
 
-// isLoss reports whether a COMMIT has failed because the cluster has lost its transaction.
+// isLoss reports whether a COMMIT has failed because the cluster has lost its transaction, or has ended it in favor of
+// others. Only the message tells the latter from a conflict.
 func (f *failure) isLoss() bool {
-	return f.Code == "NO_QUORUM" || f.Code == "SHUTTING_DOWN" || f.Code == codeBusy && f.Extended == ""
+	_, cause, wasEnded := strings.Cut(f.Message, model.ErrTransactionOver.Error()+": ")
+	hasYielded := wasEnded && !strings.Contains(cause, "another writer has changed")
+	return f.Code == "NO_QUORUM" || f.Code == "SHUTTING_DOWN" || f.Code == codeBusy && (f.Extended == "" || hasYielded)
 }

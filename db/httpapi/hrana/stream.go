@@ -39,6 +39,9 @@ type stream struct {
 	all    *storedSizes // of all streams
 	// expanded belongs to the current HTTP request.
 	expanded *expansion
+	// unbegun is the outage that has kept a transaction of the current HTTP request from beginning, or nil. The rest of
+	// the request fails with it, because its writes would commit one by one when the cluster is back.
+	unbegun *failure
 	// continued is set if the session has begun with the state in a token.
 	continued bool
 	// interactive is set for a stream of /v1/session. Its client keeps the values of the session.
@@ -77,8 +80,8 @@ type stream struct {
 	turn uint32
 	busy bool
 	idle *time.Timer
-	// hasPaused reports that the open transaction has outlasted the time after which other streams expire.
-	hasPaused bool
+	// isPaused reports that the stream is in streams.paused.
+	isPaused bool
 	// showsCommit reports that a token has contained the id of a commit of the session.
 	showsCommit bool
 	// commit is that of the newest token.
@@ -152,7 +155,7 @@ func (s *stream) resolveCommit(ctx context.Context) error {
 // prepareTransaction precedes each statement outside of a transaction, because it may begin one.
 func (s *stream) prepareTransaction(sql string) {
 	savepoint, _, _ := sqltext.ParseSavepoint(sql)
-	s.nesting, s.savepoint, s.hasPaused, s.journal.number = sqltext.Nesting{}, savepoint.Name, false, 0
+	s.nesting, s.savepoint, s.journal.number = sqltext.Nesting{}, savepoint.Name, 0
 	s.begun, s.readOnly = sqltext.First(sql).Is("begin"), isReadOnlyBegin(sql)
 }
 
