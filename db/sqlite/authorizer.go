@@ -114,7 +114,7 @@ func (c *Conn) SetAuthorizer(key string, decide func(Action) Decision) {
 			c.stopFactoring()
 		}
 		if c.like.blobs {
-			c.demandJournal(Op(op))
+			c.demandJournal(Op(op), arg1)
 		}
 		return c.authorizer.check(op, arg1, arg2, db, trigger)
 	}

@@ -171,7 +171,7 @@ func (c *Conn) open(path string, o Options) error {
 		if err := c.installText(); err != nil {
 			return err
 		}
-		c.like.ranges, c.like.resetsChanges = o.LikeRanges, o.RangesResetChanges
+		c.like.ranges, c.like.spoilsCounters = o.LikeRanges, o.LikeSpoilsCounters
 	}
 	return c.configure(o)
 }

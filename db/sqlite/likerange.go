@@ -44,7 +44,7 @@ func (s *Stmt) mayUseRanges() (calls bool) {
 			case codes.Function:
 				called := at[lib.TFuncDef](at[lib.Tsqlite3_context](op.p4).FpFunc)
 				if slices.Contains(s.c.like.definitions, called) {
-					calls = calls || s.c.like.resetsChanges || !codes.beginsWithWildcard(program, op.p2, called)
+					calls = calls || s.c.like.spoilsCounters || !codes.beginsWithWildcard(program, op.p2, called)
 				}
 			}
 		}
@@ -98,7 +98,7 @@ func (s *Stmt) stepWithRanges() (row bool, err error) {
 
 // hasUsableRanges reports whether the planner would search ranges of texts, and none of their columns contains a blob.
 func (s *Stmt) hasUsableRanges() (usable bool, err error) {
-	if !s.c.like.resetsChanges {
+	if !s.c.like.spoilsCounters {
 		defer s.c.SetCounters(s.c.Counters()) // the copy of a write ends with no changed row
 	}
 	plan, err := s.explained()

@@ -113,3 +113,16 @@ func TestPatternsWithoutPrefix(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusedInsertKeepsLastRowID(t *testing.T) {
+	for spoils, want := range map[bool]int64{false: 7, true: 1} {
+		c := mustOpen(t, ":memory:", Options{Create: true, BoundedText: true, LikeSpoilsCounters: spoils})
+		c.SetAuthorizer("", func(Action) Decision { return Allow })
+		c.SetSwitches(LikeBlobs, false)
+		mustExec(t, c, `PRAGMA foreign_keys=on; CREATE TABLE p(id INTEGER PRIMARY KEY); CREATE TABLE c(p REFERENCES p);
+			INSERT INTO p VALUES (7)`)
+		if err := run(c, "INSERT INTO c VALUES (99)"); err == nil || c.LastInsertRowID() != want {
+			t.Errorf("the last rowid is %d after %v, want %d", c.LastInsertRowID(), err, want)
+		}
+	}
+}

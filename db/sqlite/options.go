@@ -56,9 +56,9 @@ type Options struct {
 	Unicode ucd.Edition
 	// LikeRanges lets a search for a prefix use an index under LikeBlobs too.
 	LikeRanges bool
-	// RangesResetChanges reproduces a fault of LikeRanges on which logs depend: a write that contains LIKE or GLOB sees
-	// changes() = 0.
-	RangesResetChanges bool
+	// LikeSpoilsCounters reproduces two faults of LikeBlobs on which logs depend: a write that contains LIKE or GLOB sees
+	// changes() = 0, and any insert that violates a foreign key changes last_insert_rowid().
+	LikeSpoilsCounters bool
 	// WatchInexact adds the functions whose results depend on the platform to the Effects of statements.
 	WatchInexact bool
 	// Mathematics, unless it is nil, replaces the results of the mathematical ones among them.

@@ -80,18 +80,23 @@ func (c *Conn) isEntangled() bool {
 		if t.FtabFlags&lib.TF_Shadow == 0 {
 			continue
 		}
-		if t.FpTrigger != 0 {
+		if t.FpTrigger != 0 || indexesExpression(t) {
 			return true
-		}
-		for p := t.FpIndex; p != 0; p = at[lib.TIndex](p).FpNext {
-			if index := at[lib.TIndex](p); index.FaColExpr != 0 || index.FpPartIdxWhere != 0 {
-				return true
-			}
 		}
 		for p := schema.FfkeyHash.Ffirst; p != 0; p = at[lib.THashElem](p).Fnext {
 			if c.lib.Extended.StrICmp(c.tls, at[lib.THashElem](p).FpKey, t.FzName) == 0 {
 				return true
 			}
+		}
+	}
+	return false
+}
+
+// indexesExpression reports whether an index of a table has an expression in its key or after WHERE.
+func indexesExpression(t *lib.TTable) bool {
+	for p := t.FpIndex; p != 0; p = at[lib.TIndex](p).FpNext {
+		if index := at[lib.TIndex](p); index.FaColExpr != 0 || index.FpPartIdxWhere != 0 {
+			return true
 		}
 	}
 	return false

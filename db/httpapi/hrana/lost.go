@@ -9,6 +9,7 @@ import (
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
@@ -133,6 +134,6 @@ func (s *stream) lossFailure() *failure {
 // others. Only the message tells the latter from a conflict.
 func (f *failure) isLoss() bool {
 	_, cause, wasEnded := strings.Cut(f.Message, model.ErrTransactionOver.Error()+": ")
-	hasYielded := wasEnded && !strings.Contains(cause, "another writer has changed")
+	hasYielded := wasEnded && !strings.Contains(cause, txn.ErrConflict.Error())
 	return f.Code == "NO_QUORUM" || f.Code == "SHUTTING_DOWN" || f.Code == codeBusy && (f.Extended == "" || hasYielded)
 }

@@ -19,7 +19,7 @@ var reasons = []reason{
 	{"db/sqlite", "AnyTree Stmt.Traversed", "only the binding sees whether a program depends on the order of rows"},
 	{"transport/wire/sqlpb", "Begin.OrderIds Begin.GetOrderIds", "only a relay knows why a transaction is concurrent"},
 	{"db/engine", "Config.Fuse", "a failed sync ends the writes to the log and to all databases"},
-	{"db/sqlite", "Options.RangesResetChanges Options.Basic Options.ScannedSeries", "the execution version selects them"},
+	{"db/sqlite", "Options.LikeSpoilsCounters Options.Basic Options.ScannedSeries", "the execution version selects them"},
 	{"db/sqlite", "Extended Opcodes Table.Extended Library.Extended", "a previous SQLite is in another module"},
 	{"db/sqlite", "Effects Conn.Watch Options.WatchInexact", "only the binding sees changed rows and called functions"},
 	{"db/sqlite", "Platform Mathematics Options.Mathematics Library.Arithmetic", "commands compute like their cluster"},

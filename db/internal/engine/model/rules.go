@@ -146,7 +146,8 @@ const (
 	ChainedEffects Rule = 7
 	// expiringLearners: the time after which an absent learner is removed is a setting.
 	expiringLearners Rule = 7
-	// changesWithLike: under PRAGMA like_blobs, a write with LIKE or GLOB sees the changes() of the statement before it.
+	// changesWithLike: under PRAGMA like_blobs, a write with LIKE or GLOB sees the changes() of the statement before it,
+	// and a refused insert leaves last_insert_rowid().
 	changesWithLike Rule = 7
 	// CheckedRebuilds: a transaction fails if a rebuild has lost referring rows or hidden a violation of any key, see
 	// writer/migration.go. The name of a copy suffices to recognize it.
