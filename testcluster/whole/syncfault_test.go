@@ -161,6 +161,11 @@ func (s *supervisor) revive() bool {
 	s.excuse(s.victim.db.Err())
 	s.stop(s.victim)
 	s.start(s.victim)
+	// Until then the learner has no quorum, and refuses the writes of the clients that have moved to it.
+	s.Eventually("learner that follows the voter", func() bool {
+		learner := s.Node(2)
+		return !learner.Up() || learner.db.Status().Raft.Term == s.Leader().db.Status().Raft.Term
+	})
 	return true
 }
 
