@@ -119,9 +119,9 @@ func TestApplicationTable(t *testing.T) {
 	want := "\n| `gorm`, 1ms to the clients, 32 clients | per second | ratio to P, a | ratio to P, b |" +
 		" failures per 1,000 | lost updates | median, ms | 99th percentile, ms | leader, ms |\n" +
 		"|---|---|---|---|---|---|---|---|---|\n" +
-		"| P, a | 2,000 | 1.00 | 4.00 | 0.0 | 15 | 1.0 | 1000.0 |  |\n" +
-		"| P, b | 500 | 0.25 | 1.00 | 321.0 | 0 | 1.0 | 1000.0 |  |\n" +
-		"| R, c | 1,000 | 0.50 | 2.00 | 0.5 | 0 | 1.0 | 1000.0 | 0.50 |\n"
+		"| P, a | 2,000 (2,000–2,000) | 1.00 | 4.00 | 0.0 | 15 | 1.0 | 1000.0 |  |\n" +
+		"| P, b | 500 (500–500) | 0.25 | 1.00 | 321.0 | 0 | 1.0 | 1000.0 |  |\n" +
+		"| R, c | 1,000 (1,000–1,000) | 0.50 | 2.00 | 0.5 | 0 | 1.0 | 1000.0 | 0.50 |\n"
 	if got != want {
 		t.Errorf("got%swant%s", got, want)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -31,7 +32,7 @@ func (t *table) line(r row, samples [2][]sample) string {
 		return median(samples[0], value), median(samples[1], value)
 	}
 	first, second := medians(sample.rate)
-	cells := []string{label(r), strconv.Itoa(r.clients), grouped(first), grouped(second), fmt.Sprintf("%.2f", first/second)}
+	cells := []string{label(r), strconv.Itoa(r.clients), rates(samples[0]), rates(samples[1]), fmt.Sprintf("%.2f", first/second)}
 	t.ratios = append(t.ratios, first/second)
 	for _, latency := range []func(sample) float64{
 		func(s sample) float64 { return s.p50.Seconds() * 1e3 },
@@ -77,7 +78,7 @@ func applicationTable(r row, standings []standing, bases int) string {
 	text := "\n" + join(cells) + strings.Repeat("|---", len(cells)) + "|\n"
 	for _, s := range standings {
 		rate := median(s.samples, sample.rate)
-		cells = []string{s.system + ", " + s.variant, grouped(rate)}
+		cells = []string{s.system + ", " + s.variant, rates(s.samples)}
 		for _, base := range standings[:bases] {
 			cells = append(cells, fmt.Sprintf("%.2f", rate/median(base.samples, sample.rate)))
 		}
@@ -112,6 +113,13 @@ func median(samples []sample, value func(sample) float64) float64 {
 	}
 	slices.Sort(values)
 	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
+}
+
+// rates formats the median rate, and in parentheses those of the slowest and the fastest round.
+func rates(samples []sample) string {
+	byRate := func(a, b sample) int { return cmp.Compare(a.rate(), b.rate()) }
+	slowest, fastest := slices.MinFunc(samples, byRate), slices.MaxFunc(samples, byRate)
+	return fmt.Sprintf("%s (%s–%s)", grouped(median(samples, sample.rate)), grouped(slowest.rate()), grouped(fastest.rate()))
 }
 
 // grouped rounds a rate and separates its thousands.

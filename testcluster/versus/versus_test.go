@@ -83,8 +83,8 @@ func TestTable(t *testing.T) {
 	got := plain.header() + plain.line(row{"tpcb", 64, true, time.Millisecond}, [2][]sample{of(9e6, 10, 3e6, 2e6), of(1000, 2e6, 2e6, 2e6)})
 	want := "| workload | clients | rsqld, per second | PostgreSQL 18, per second | ratio |" +
 		" median, ms | 99th percentile, ms |\n|---|---|---|---|---|---|---|\n" +
-		"| `tpcb` with `txlock=concurrent`, 1ms to the clients | 64 | 1,250,000 | 1,000,000 | 1.25 |" +
-		" 1.000 / 1.000 | 1000.000 / 1000.000 |\n"
+		"| `tpcb` with `txlock=concurrent`, 1ms to the clients | 64 | 1,250,000 (5–4,500,000) | 1,000,000 (500–1,000,000) |" +
+		" 1.25 | 1.000 / 1.000 | 1000.000 / 1000.000 |\n"
 	if got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
@@ -93,7 +93,7 @@ func TestTable(t *testing.T) {
 	want = "| workload | clients | a, per second | b, per second | ratio | median, ms | 99th percentile, ms |" +
 		" leader, µs (a / b) | a follower, µs (a / b) | client, µs (a / b) |\n" +
 		"|---|---|---|---|---|---|---|---|---|---|\n" +
-		"| `read` by key | 1 | 500 | 2,000 | 0.25 | 1.000 / 1.000 | 1000.000 / 1000.000 |" +
+		"| `read` by key | 1 | 500 (250–4,500) | 2,000 (2,000–2,000) | 0.25 | 1.000 / 1.000 | 1000.000 / 1000.000 |" +
 		" 1000.0 / 250.0 | 500.0 / 125.0 | 250.0 / 62.5 |\n"
 	if got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
