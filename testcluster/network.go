@@ -3,15 +3,14 @@ package testcluster
 import (
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net"
 	"net/netip"
 	"slices"
 	"sync"
-	"sync/atomic"
-	"syscall"
 	"time"
+
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 // Network connects nodes through UDP sockets on loopback and injects faults. Each ordered pair of nodes has a rule that
@@ -59,20 +58,6 @@ func NewNetwork(seed uint64) *Network {
 	}
 }
 
-// Ports are outside the ephemeral ranges (from 32768 on Linux, from 49152 on other systems), so that the system does
-// not assign the port of a stopped node to another process.
-const (
-	firstPort    = 10_000
-	ports        = 22_000
-	portAttempts = 1000
-)
-
-// nextPort counts the ports that were tried, starting with a random one. All networks of a process use it, so none of
-// them gets the port of another one's stopped node.
-var nextPort atomic.Uint32
-
-func init() { nextPort.Store(rand.Uint32N(ports)) }
-
 // PacketConn opens the sockets of a node and returns the one for packets, which the node must close. A restarted node
 // gets its previous address.
 func (n *Network) PacketConn(node int) (net.PacketConn, error) {
@@ -89,9 +74,9 @@ func (n *Network) PacketConn(node int) (net.PacketConn, error) {
 	var clients net.Listener
 	var err error
 	if a != nil {
-		conn, clients, err = listenLoopback(a.port)
+		conn, clients, err = launch.Listen(a.port)
 	} else {
-		conn, clients, err = listenSomewhere()
+		conn, clients, err = launch.ListenAnywhere()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("opening the sockets of node %d: %w", node, err)
@@ -104,45 +89,8 @@ func (n *Network) PacketConn(node int) (net.PacketConn, error) {
 	return a.conn, nil
 }
 
-// listenLoopback opens both sockets of a node.
-func listenLoopback(port uint16) (*net.UDPConn, net.Listener, error) {
-	conn, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), port)))
-	if err != nil {
-		return nil, nil, err
-	}
-	clients, err := net.Listen("tcp4", conn.LocalAddr().String())
-	if err != nil {
-		return nil, nil, errors.Join(err, release(conn))
-	}
-	return conn, clients, nil
-}
-
-// listenSomewhere tries ports until one is free. It returns each port once.
-func listenSomewhere() (conn *net.UDPConn, clients net.Listener, err error) {
-	for range portAttempts {
-		if conn, clients, err = listenLoopback(uint16(firstPort + nextPort.Add(1)%ports)); err == nil {
-			break
-		}
-	}
-	return conn, clients, err
-}
-
 // FreeAddress returns a loopback address whose port is free for UDP and TCP, for a process. It returns each port once.
-func FreeAddress() (netip.AddrPort, error) {
-	conn, clients, err := listenSomewhere()
-	if err != nil {
-		return netip.AddrPort{}, err
-	}
-	return conn.LocalAddr().(*net.UDPAddr).AddrPort(), errors.Join(release(conn), release(clients))
-}
-
-// release closes a socket whose port may be opened again immediately. A process that the test starts has a copy of all
-// open sockets until it executes its program, and a copy keeps the port in use.
-func release(socket io.Closer) error {
-	syscall.ForkLock.RLock()
-	defer syscall.ForkLock.RUnlock()
-	return socket.Close()
-}
+func FreeAddress() (netip.AddrPort, error) { return launch.FreeAddress() }
 
 // Address returns host:port of a node, or "" before its socket was opened for the first time.
 func (n *Network) Address(node int) string {
@@ -339,7 +287,7 @@ func (n *Network) detach(node int) error {
 	if unused == nil {
 		return nil
 	}
-	return release(unused)
+	return launch.Release(unused)
 }
 
 // packetConn is the socket of one node and applies the rules to all packets. It hides the additional methods of a UDP
@@ -383,7 +331,7 @@ func (c *packetConn) ReadFrom(p []byte) (int, net.Addr, error) {
 // Close implements net.PacketConn.
 func (c *packetConn) Close() error {
 	c.close.Do(func() {
-		c.err = errors.Join(release(c.socket), c.network.detach(c.node))
+		c.err = errors.Join(launch.Release(c.socket), c.network.detach(c.node))
 	})
 	return c.err
 }
@@ -419,7 +367,7 @@ type clientListener struct {
 	node    int
 }
 
-func (l *clientListener) Close() error { return release(l.Listener) }
+func (l *clientListener) Close() error { return launch.Release(l.Listener) }
 
 func (l *clientListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()

@@ -1,16 +1,13 @@
 package page
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -23,33 +20,6 @@ import (
 
 // patience limits each wait of a test. It is much longer than any of them takes.
 const patience = 30 * time.Second
-
-// startDemo runs `rsqld demo` with the program $RSQLD, and returns the address of its web console, which works once.
-func startDemo(t *testing.T, args ...string) (url string) {
-	t.Helper()
-	process := exec.Command(os.Getenv("RSQLD"), append([]string{"demo"}, args...)...)
-	process.Stderr = t.Output()
-	out, err := process.StdoutPipe()
-	if err == nil {
-		err = process.Start()
-	}
-	if err != nil {
-		t.Fatalf("starting the program $RSQLD (use make test-page): %v", err)
-	}
-	t.Cleanup(func() {
-		process.Process.Signal(syscall.SIGTERM)
-		if err := process.Wait(); err != nil {
-			t.Errorf("the demo ended: %v", err)
-		}
-	})
-	for lines := bufio.NewScanner(out); lines.Scan(); {
-		if at := strings.Index(lines.Text(), "http://"); at >= 0 {
-			return lines.Text()[at:]
-		}
-	}
-	t.Fatal("the demo has printed no address of its web console")
-	return ""
-}
 
 // browser is a tab of a real Chromium.
 type browser struct {

@@ -47,8 +47,8 @@ func TestActivity(t *testing.T) {
 	b.run(`begin immediate; delete from [<i>t] where rowid = 1`)
 	written := make(chan error, 1)
 	go func() {
-		written <- exec.CommandContext(t.Context(), os.Getenv("RSQLD"), "sql", "rsqld://"+n.admin[1]+"?busy_timeout=2m",
-			"--cred", n.admin[3], "-c", `insert into [<i>t] values(0)`).Run()
+		written <- exec.CommandContext(t.Context(), os.Getenv("RSQLD"), "sql", "rsqld://"+n.process.Address+"?busy_timeout=2m",
+			"--cred", n.process.Credential, "-c", `insert into [<i>t] values(0)`).Run()
 	}()
 	evaluate[string](b, `location.hash = "#activity"`)
 	b.until(`(() => {

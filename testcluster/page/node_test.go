@@ -1,110 +1,85 @@
 package page
 
 import (
-	"bufio"
-	"io"
-	"os"
+	"errors"
 	"os/exec"
-	"path/filepath"
+	"regexp"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/chromedp/chromedp"
+
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 // node is a process of the program $RSQLD.
 type node struct {
 	*testing.T
-	url   string
-	admin []string // the flags with which a command reaches the node
-	dir   string
-	flags []string
-	stop  func()
-
-	process *os.Process
+	process launch.Node
+	url     string
 }
 
 // startNode starts a node. Its name contains markup, unless flags give it another one.
 func startNode(t *testing.T, flags ...string) *node {
 	t.Helper()
-	n := &node{T: t, dir: t.TempDir(), flags: flags}
-	n.start("127.0.0.1:0")
-	return n
+	process := launch.NewNode(t, launch.Built(t))
+	process.Flags = append([]string{"--name", "<b>n1"}, flags...)
+	process.Start(t)
+	return &node{t, process, printedURL(t, process.Process)}
+}
+
+// startDemo runs `rsqld demo`, and returns the address of its web console, which works once.
+func startDemo(t *testing.T, args ...string) (url string) {
+	t.Helper()
+	demo := launch.Spawn(t, exec.Command(launch.Built(t), append([]string{"demo"}, args...)...))
+	t.Cleanup(func() { demo.Stop(t) })
+	return printedURL(t, demo)
+}
+
+var urlAtEnd = regexp.MustCompile(` http://\S+\n`)
+
+// printedURL waits for the first line that ends with a URL, and returns the URL.
+func printedURL(t *testing.T, p *launch.Process) (url string) {
+	t.Helper()
+	p.Await(t, "a URL", func() error {
+		url = strings.TrimSpace(urlAtEnd.FindString(p.Log.String()))
+		if url == "" {
+			return errors.New("none was printed")
+		}
+		return nil
+	})
+	return url
 }
 
 // restart stops the node, and starts it at the same address.
 func (n *node) restart() {
 	n.Helper()
-	address := n.admin[1]
-	n.stop()
-	n.url, n.admin = "", nil
-	n.start(address)
+	n.process.Stop(n.T)
+	n.process.Start(n.T)
 }
 
-func (n *node) start(address string) {
-	n.Helper()
-	t, dir := n.T, n.dir
-	process := exec.Command(os.Getenv("RSQLD"), append([]string{"start", "--data", dir, "--listen", address, "--name", "<b>n1"}, n.flags...)...)
-	out, err := process.StdoutPipe()
-	if err == nil {
-		err = process.Start()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	n.process = process.Process
-	n.stop = sync.OnceFunc(func() {
-		process.Process.Signal(os.Interrupt)
-		process.Wait() // the exit code is that of an interrupted process
-	})
-	t.Cleanup(n.stop)
-	for lines := bufio.NewScanner(out); n.url == "" || n.admin == nil; {
-		if !lines.Scan() {
-			t.Fatalf("the node has stopped: %v", lines.Err())
-		}
-		if at := strings.Index(lines.Text(), "http://"); at >= 0 {
-			n.url = strings.TrimSpace(lines.Text()[at:])
-		}
-		if rest, is := strings.CutPrefix(lines.Text(), "open a shell: rsqld sql "); is {
-			address, _, _ := strings.Cut(rest, " ")
-			n.admin = []string{"--addr", address, "--cred", filepath.Join(dir, "admin.pem")}
-		}
-	}
-	go io.Copy(io.Discard, out)
-}
-
-// command returns what a command of the administrator prints.
+// command returns what a command of the administrator prints: its output, or after a failure its messages.
 func (n *node) command(input string, args ...string) (string, error) {
-	process := exec.Command(os.Getenv("RSQLD"), append(args, n.admin...)...)
-	process.Stdin = strings.NewReader(input)
 	var failure strings.Builder
-	process.Stderr = &failure
-	out, err := process.Output()
+	client := n.process.Client(args...)
+	client.Stdin, client.Stderr = strings.NewReader(input), &failure
+	out, err := launch.Output(client)
 	if err != nil {
 		return failure.String(), err
 	}
-	return strings.TrimSuffix(string(out), "\n"), nil
+	return strings.TrimSuffix(out, "\n"), nil
 }
 
 // must is like command without input, and ends the test after an error.
 func (n *node) must(args ...string) string {
 	n.Helper()
-	out, err := n.command("", args...)
-	if err != nil {
-		n.Fatalf("%v: %v: %s", args, err, out)
-	}
-	return out
+	return strings.TrimSuffix(n.process.Run(n.T, args...), "\n")
 }
 
 // token creates a user with a role.
 func (n *node) token(role string) string {
 	n.Helper()
-	token, err := n.command("", "user", "add", role+"-user", "--role", role)
-	if err != nil {
-		n.Fatalf("creating a user: %v: %s", err, token)
-	}
-	return token
+	return n.must("user", "add", role+"-user", "--role", role)
 }
 
 // sql executes statements in the shell, and returns a line for each row, with | between the values.

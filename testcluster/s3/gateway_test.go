@@ -15,6 +15,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/archive/s3"
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 // patience limits each wait of a test. It is much longer than any of them takes.
@@ -25,7 +26,7 @@ type gateway struct {
 	*testing.T
 	program, address string
 	objects, sidecar string
-	process          *exec.Cmd
+	process          *launch.Process
 }
 
 // startGateway starts versitygw with an empty bucket, and selects it for package db/archive/s3.
@@ -37,12 +38,8 @@ func startGateway(t *testing.T) *gateway {
 		t.Fatalf("building versitygw: %v", err)
 	}
 	g.program = strings.TrimSpace(string(program))
-	socket, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	g.address = socket.Addr().String()
-	if err := errors.Join(socket.Close(), os.Mkdir(filepath.Join(g.objects, "bucket"), 0o700)); err != nil {
+	g.address = launch.Address(t)
+	if err := os.Mkdir(filepath.Join(g.objects, "bucket"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("AWS_ENDPOINT_URL_S3", "http://"+g.address) // no other setting of the machine has precedence
@@ -60,12 +57,14 @@ func startGateway(t *testing.T) *gateway {
 
 func (g *gateway) start() {
 	g.Helper()
-	g.process = exec.Command(g.program, "--quiet", "--access", "tester", "--secret", "not-a-secret", "--port", g.address,
+	command := exec.Command(g.program, "--quiet", "--access", "tester", "--secret", "not-a-secret", "--port", g.address,
 		"posix", "--sidecar", g.sidecar, g.objects)
-	g.process.Stderr = os.Stderr
-	if err := g.process.Start(); err != nil {
+	command.Stderr = os.Stderr
+	process, err := launch.Start(command)
+	if err != nil {
 		g.Fatal(err)
 	}
+	g.process = process
 	g.eventually("to connect to versitygw", func() error {
 		conn, err := net.Dial("tcp", g.address)
 		if err != nil {
@@ -78,8 +77,7 @@ func (g *gateway) start() {
 // stop ends the gateway as kill -9 does. The objects remain.
 func (g *gateway) stop() {
 	if g.process != nil {
-		_ = g.process.Process.Kill() // it may have ended
-		_ = g.process.Wait()
+		g.process.Kill()
 		g.process = nil
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 // A cluster is three rsqld processes with the default settings. The first one is the leader.
@@ -34,14 +35,16 @@ func findProgram(flag, program string) (string, error) {
 
 // startNode starts a node at a free address, and waits until it is ready.
 func (c *cluster) startNode(h *host, name, program string, args ...string) (address string, pid int, err error) {
-	if address, err = freeAddress(); err != nil {
+	free, err := launch.FreeAddress()
+	if err != nil {
 		return "", 0, err
 	}
+	address = free.String()
 	p, err := h.serve(name, nil, program, append(args, "--listen", address)...)
 	if err != nil {
 		return "", 0, err
 	}
-	return address, p.command.Process.Pid, h.await(name, func() error {
+	return address, p.PID(), h.await(name, func() error {
 		_, err := h.run(nil, program, "health", "--ready", "--addr", address, "--cred", c.credential)
 		return err
 	})

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +13,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 // patience limits the wait for a server to start or to stop.
@@ -29,12 +30,9 @@ type host struct {
 }
 
 type process struct {
-	name    string
-	command *exec.Cmd
-	server  bool          // it runs until the host is closed
-	exited  chan struct{} // closed when the process has ended
-	err     error         // of its end
-	log     string        // the file with its messages
+	*launch.Process
+	name   string
+	server bool // it runs until the host is closed
 }
 
 func newHost() (*host, error) {
@@ -54,52 +52,39 @@ func newHost() (*host, error) {
 
 // serve starts a server. A nil user is that of this program.
 func (h *host) serve(name string, user *syscall.Credential, program string, args ...string) (*process, error) {
-	p := &process{name: name, command: exec.Command(program, args...), server: true}
-	return p, h.start(p, user)
+	p := &process{name: name, server: true}
+	return p, h.start(p, exec.Command(program, args...), user)
 }
 
 // run runs a program to its end and returns its standard output.
 func (h *host) run(user *syscall.Credential, program string, args ...string) (string, error) {
 	var output bytes.Buffer
-	p := &process{name: filepath.Base(program), command: exec.Command(program, args...)}
-	p.command.Stdout = &output
-	if err := h.start(p, user); err != nil {
+	p, command := &process{name: filepath.Base(program)}, exec.Command(program, args...)
+	command.Stdout = &output
+	if err := h.start(p, command, user); err != nil {
 		return "", err
 	}
-	<-p.exited
-	if p.err != nil {
+	<-p.Ended()
+	if !p.State().Success() {
 		return "", p.ending()
 	}
 	return strings.TrimSpace(output.String()), nil
 }
 
-func (h *host) start(p *process, user *syscall.Credential) error {
+func (h *host) start(p *process, command *exec.Cmd, user *syscall.Credential) (err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
 		return errors.New("the comparison has ended")
 	}
-	messages, err := os.CreateTemp(h.dir, "*.log")
-	if err != nil {
-		return err
-	}
-	defer messages.Close()
-	p.log, p.exited = messages.Name(), make(chan struct{})
-	p.command.Dir, p.command.Stderr, p.command.SysProcAttr = h.dir, messages, attributes(user)
-	if p.server {
-		p.command.Stdout = messages
-	}
-	if err := p.command.Start(); err != nil {
+	command.Dir, command.SysProcAttr = h.dir, attributes(user)
+	if p.Process, err = launch.Start(command); err != nil {
 		if user != nil {
 			return fmt.Errorf("starting %s as user %d, who needs access to it and to %s: %w", p.name, user.Uid, h.dir, err)
 		}
 		return fmt.Errorf("starting %s: %w", p.name, err)
 	}
 	h.processes = append(h.processes, p)
-	go func() {
-		p.err = p.command.Wait()
-		close(p.exited)
-	}()
 	return nil
 }
 
@@ -121,7 +106,7 @@ func (h *host) failure() (err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, p := range h.processes {
-		if p.server && p.hasExited() {
+		if p.server && p.State() != nil {
 			err = errors.Join(err, p.ending())
 		}
 	}
@@ -147,48 +132,22 @@ func (h *host) stopAll() (err error) {
 	return err
 }
 
-func (p *process) hasExited() bool {
-	select {
-	case <-p.exited:
-		return true
-	default:
-		return false
-	}
-}
-
 // stop sends SIGINT, at which PostgreSQL does not wait for its clients.
 func (p *process) stop() error {
-	if err := p.command.Process.Signal(os.Interrupt); err != nil && !errors.Is(err, os.ErrProcessDone) {
+	if err := p.Signal(os.Interrupt); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("stopping %s: %w", p.name, err)
 	}
 	select {
-	case <-p.exited:
+	case <-p.Ended():
 		return nil
 	case <-time.After(patience):
-		return errors.Join(fmt.Errorf("%s did not stop within %v and is killed", p.name, patience), p.command.Process.Kill())
+		p.Kill()
+		return fmt.Errorf("%s did not stop within %v and was killed", p.name, patience)
 	}
 }
 
 // ending describes the end of a process with its last messages.
 func (p *process) ending() error {
-	messages, err := os.ReadFile(p.log)
-	lines := strings.Split(strings.TrimSpace(string(messages)), "\n")
-	last := strings.Join(lines[max(0, len(lines)-10):], "\n\t")
-	return errors.Join(fmt.Errorf("%s has ended (%v):\n\t%s", p.name, p.command.ProcessState, last), err)
-}
-
-// freeAddress returns a loopback address whose port is free for TCP and UDP.
-func freeAddress() (address string, err error) {
-	for range 10 {
-		var tcp net.Listener
-		if tcp, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
-			break
-		}
-		defer tcp.Close()
-		var udp net.PacketConn
-		if udp, err = net.ListenPacket("udp", tcp.Addr().String()); err == nil {
-			return tcp.Addr().String(), udp.Close()
-		}
-	}
-	return "", fmt.Errorf("finding a free port: %w", err)
+	last := launch.Tail(strings.TrimSpace(p.Log.String()), 10)
+	return fmt.Errorf("%s has ended (%v):\n\t%s", p.name, p.State(), strings.ReplaceAll(last, "\n", "\n\t"))
 }

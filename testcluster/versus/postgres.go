@@ -21,6 +21,8 @@ import (
 	"time"
 
 	_ "github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 const (
@@ -158,14 +160,11 @@ func (p *postgres) startStandby(name string) error {
 
 // serve starts the server of a data directory, and returns its address once it accepts connections.
 func (p *postgres) serve(name string, settings ...string) (string, error) {
-	address, err := freeAddress()
+	address, err := launch.FreeAddress()
 	if err != nil {
 		return "", err
 	}
-	ip, port, err := net.SplitHostPort(address)
-	if err != nil {
-		return "", err
-	}
+	ip, port := address.Addr().String(), fmt.Sprint(address.Port())
 	args := []string{"-D", filepath.Join(p.dir, name), "-p", port, "-k", p.dir}
 	for _, setting := range append(settings, "listen_addresses="+ip, fmt.Sprint("max_connections=", maxConnections), "shared_buffers=256MB") {
 		args = append(args, "-c", setting)
@@ -174,7 +173,7 @@ func (p *postgres) serve(name string, settings ...string) (string, error) {
 	if _, err := p.host.serve(name, p.user, filepath.Join(p.bin, "postgres"), args...); err != nil {
 		return "", err
 	}
-	return address, p.host.await(name, func() error { return p.run("pg_isready", "-h", ip, "-p", port) })
+	return address.String(), p.host.await(name, func() error { return p.run("pg_isready", "-h", ip, "-p", port) })
 }
 
 // selfSigned returns a certificate and its key as PEM.

@@ -146,7 +146,7 @@ func TestHostLeavesNothing(t *testing.T) {
 	if got, want := fmt.Sprint(h.failure()), "failing has ended (exit status 3):\n\tno room"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if err := h.close(); err != nil || !running.hasExited() {
+	if err := h.close(); err != nil || running.State() == nil {
 		t.Errorf("the server was not stopped: %v", err)
 	}
 	if _, err := os.Stat(h.dir); !errors.Is(err, os.ErrNotExist) {

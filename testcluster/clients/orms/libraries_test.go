@@ -239,7 +239,7 @@ func libsqlClient(s *site) client {
 }
 
 func openGorqlite(s *site) *gorqlite.Connection {
-	conn, err := gorqlite.Open("http://" + s.user + ":" + s.token + "@" + s.node.address)
+	conn, err := gorqlite.Open("http://" + s.user + ":" + s.token + "@" + s.node.Address)
 	s.check(err)
 	s.Cleanup(conn.Close)
 	return conn

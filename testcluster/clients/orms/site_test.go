@@ -10,6 +10,8 @@ import (
 	_ "modernc.org/sqlite"
 
 	_ "github.com/rsqld/rsqld/db/driver"
+
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 // site is the database of one run of a scenario, and the record of what that has seen.
@@ -20,7 +22,7 @@ type site struct {
 
 	// These are zero for a file. Clients begin at node, which is the leader.
 	cluster     *cluster
-	node        *node
+	node        *launch.Node
 	user, token string
 }
 
@@ -30,11 +32,9 @@ func (c *cluster) compare(t *testing.T, scenario func(*site)) {
 	scenario(file)
 
 	s := &site{T: t, driver: "rsqld", cluster: c, node: c.leader(t), user: fmt.Sprint("app", c.databases.Add(1))}
-	_, err := c.run(s.node, "database", "create", s.user)
-	check(t, err)
-	s.token, err = c.run(s.node, "user", "add", s.user, "--database", s.user)
-	check(t, err)
-	s.dsn = "rsqld://" + s.token + "@" + s.node.address
+	s.node.Run(t, "database", "create", s.user)
+	s.token = strings.TrimSpace(s.node.Run(t, "user", "add", s.user, "--database", s.user))
+	s.dsn = "rsqld://" + s.token + "@" + s.node.Address
 	scenario(s)
 
 	if got, want := strings.Join(s.seen, ""), strings.Join(file.seen, ""); got != want {
@@ -70,8 +70,8 @@ func (s *site) observer() *sql.DB {
 
 // loseNode kills the node of the clients for the rest of the test, and waits for the next leader.
 func (s *site) loseNode() {
-	s.node.kill(s.T)
-	s.Cleanup(func() { s.cluster.start(s.T, s.node) })
+	s.node.Kill()
+	s.Cleanup(func() { s.cluster.restart(s.T, s.node) })
 	s.cluster.leader(s.T)
 }
 

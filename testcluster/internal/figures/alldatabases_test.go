@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 	"github.com/rsqld/rsqld/testcluster/internal/process"
 )
 
@@ -43,7 +44,7 @@ func measureAll(t *testing.T, count int, seconds map[string][]float64) {
 		began := time.Now()
 		out, code := process.RunWithin(t, 10*time.Minute, "", append(args, "--addr", nodes[0].Address, "--cred", process.AdminOf(nodes[0]))...)
 		if code != 0 {
-			t.Fatalf("%v exits with %d:\n%s", args, code, harness.Tail(out, 20))
+			t.Fatalf("%v exits with %d:\n%s", args, code, launch.Tail(out, 20))
 		}
 		seconds[name] = append(seconds[name], time.Since(began).Seconds())
 	}

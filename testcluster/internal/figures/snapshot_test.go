@@ -17,6 +17,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 	"github.com/rsqld/rsqld/testcluster/internal/process"
 )
 
@@ -173,7 +174,7 @@ func (f *snapshotFigure) await(p *process.Process, count int, meanwhile func()) 
 	defer ticker.Stop()
 	for end := time.Now().Add(10 * time.Minute); installed(p) < count; <-ticker.C {
 		if meanwhile(); time.Now().After(end) {
-			f.t.Fatalf("no snapshot was installed:\n%s", harness.Tail(p.Logs.String(), 20))
+			f.t.Fatalf("no snapshot was installed:\n%s", launch.Tail(p.Logs.String(), 20))
 		}
 	}
 	p.Await()

@@ -5,17 +5,18 @@ package migration
 import (
 	"archive/tar"
 	"bytes"
+	"errors"
 	"flag"
 	"fmt"
 	"io/fs"
 	"os"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 	"github.com/rsqld/rsqld/testcluster/internal/release"
 )
 
@@ -36,7 +37,7 @@ func (w *world) single(writes int) (rows string, acknowledged int) {
 	p := w.up(w.old, "single", "--set", "sql.recursive_triggers=on")
 	w.run(w.writer, "first", w.dsn("single"))
 	w.client(w.old, "single", "backup", "backup")
-	p.end(syscall.SIGTERM)
+	p.Stop(w.T)
 	w.copy("single/db", "early")
 
 	p = w.up(w.old, "single")
@@ -50,7 +51,7 @@ func (w *world) single(writes int) (rows string, acknowledged int) {
 
 	w.copy("single", "truth")
 	p = w.up(w.old, "truth")
-	defer p.end(syscall.SIGKILL)
+	defer p.Kill()
 	rows = w.rows(w.old, "truth")
 	w.client(w.old, "truth", "backup", "single.sqlite")
 	return rows, acknowledged
@@ -60,14 +61,14 @@ func (w *world) single(writes int) (rows string, acknowledged int) {
 // before the load, which are also in cluster.sqlite.
 func (w *world) cluster(writes int) (rows string, acknowledged int) {
 	w.credential = w.path("n1", "admin.pem")
-	join := []string{"--join", w.address("n1"), "--token", "@n1/join-token"}
 	old := w.patientOld()
-	n1, n2, n3 := w.up(old, "n1"), w.up(old, "n2", join...), w.up(old, "n3", join...)
-	w.voters(w.old, "n1")
+	n1 := w.up(old, "n1")
+	n2, n3 := w.up(old, "n2", n1.JoinFlags()...), w.up(old, "n3", n1.JoinFlags()...)
+	n1.AwaitVoters(w.T, 3)
 	w.run(w.writer, "first", w.dsn("n1"))
-	n1.end(syscall.SIGKILL)
+	n1.Kill()
 	// The writer would not wait for the election.
-	w.awaitSuccess(w.old, "n2", "sql", "--level", "strong", "-c", "SELECT * FROM raw")
+	n2.AwaitSuccess(w.T, "sql", "--level", "strong", "-c", "SELECT * FROM raw")
 	w.run(w.writer, "second", w.dsn("n2"))
 	rows = w.rows(w.old, "n2")
 	w.client(w.old, "n2", "backup", "cluster.sqlite")
@@ -93,9 +94,12 @@ func TestSingleNode(t *testing.T) {
 	rows, acknowledged := w.single(300)
 	w.copy("early", "single/db")
 	w.copy("single", "unconverted")
-	w.eventually("a kill interrupts the migration", func() bool { // on a busy machine, the first kill can be too late
+	launch.Await(t, "a kill that interrupts the migration", func() error {
 		w.copy("unconverted", "single")
-		return w.convertWithKills(program) > 0
+		if w.convertWithKills(program) == 0 {
+			return errors.New("the first kill was too late") // as on a busy machine
+		}
+		return nil
 	})
 	w.up(program, "single")
 	w.expect(program, "single", rows, acknowledged)
@@ -118,13 +122,17 @@ func TestSingleNode(t *testing.T) {
 func (w *world) convertWithKills(program string) (interrupted int) {
 	for delay := time.Duration(0); ; delay += delay/3 + time.Millisecond {
 		began := time.Now()
-		p := w.start(program, "single")
-		w.eventually("the migration begins", func() bool {
+		p := w.node(program, "single")
+		p.Launch(w.T)
+		p.Await(w.T, "the migration", func() error {
 			staging, err := os.Stat(w.path("single", "migration.incomplete"))
-			return err == nil && staging.ModTime().After(began) || w.converted("single")
+			if err == nil && staging.ModTime().After(began) || w.converted("single") {
+				return nil
+			}
+			return errors.New("it has not begun")
 		})
 		time.Sleep(delay)
-		p.end(syscall.SIGKILL)
+		p.Kill()
 		if w.converted("single") {
 			return interrupted
 		}
@@ -158,7 +166,7 @@ func TestCluster(t *testing.T) {
 	for _, node := range []string{"second", "third"} {
 		w.up(program, node, "--join", w.address(chosen), "--token", "@n1/join-token")
 	}
-	w.voters(program, chosen)
+	w.nodes[chosen].AwaitVoters(t, 3)
 	w.client(program, chosen, "verify")
 	w.expect(program, "third", rows, acknowledged)
 	w.run(program, "nodes", "--addr", w.address(chosen), "--cred", w.path(chosen, "admin.pem"))

@@ -7,19 +7,16 @@ import (
 	"bufio"
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 	"github.com/rsqld/rsqld/testcluster/internal/release"
 )
-
-// patience limits each wait. It is much longer than any of them takes.
-const patience = 2 * time.Minute
 
 // world is a directory with stores, and the programs that use them.
 type world struct {
@@ -27,7 +24,7 @@ type world struct {
 	dir, old, writer string
 	// credential is the admin.pem that the old program wrote.
 	credential string
-	addresses  map[string]string
+	nodes      map[string]*launch.Node
 }
 
 func (w *world) must(err error) {
@@ -38,7 +35,7 @@ func (w *world) must(err error) {
 }
 
 func newWorld(t *testing.T) *world {
-	w := &world{T: t, dir: t.TempDir(), writer: filepath.Join(t.TempDir(), "writer"), addresses: map[string]string{}}
+	w := &world{T: t, dir: t.TempDir(), writer: filepath.Join(t.TempDir(), "writer"), nodes: map[string]*launch.Node{}}
 	source, err := release.All[0].Source()
 	w.must(err)
 	w.old, err = release.All[0].Program()
@@ -89,15 +86,18 @@ func (w *world) copy(from, to string) {
 	w.run("cp", "-a", from, to)
 }
 
-// address returns the address of a node, which is free when it is first used.
-func (w *world) address(node string) string {
-	if w.addresses[node] == "" {
-		address, err := release.FreeAddress()
-		w.must(err)
-		w.addresses[node] = address
+// node returns the node of a directory, for use with a program.
+func (w *world) node(program, name string) *launch.Node {
+	n := w.nodes[name]
+	if n == nil {
+		n = &launch.Node{Data: w.path(name), Address: launch.Address(w.T), Variables: []string{"RSQLD_ELECTION_TIMEOUT=2s"}}
+		w.nodes[name] = n
 	}
-	return w.addresses[node]
+	n.Program, n.Credential = program, w.credential
+	return n
 }
+
+func (w *world) address(node string) string { return w.nodes[node].Address }
 
 func (w *world) dsn(node string) string {
 	return fmt.Sprintf("rsqld://%s/?busy_timeout=1m&cred=%s", w.address(node), w.credential)
@@ -113,76 +113,31 @@ func (w *world) run(program string, args ...string) string {
 // client runs a command at a node.
 func (w *world) client(program, node string, args ...string) string {
 	w.Helper()
-	return w.run(program, append(args, "--addr", w.address(node), "--cred", w.credential)...)
-}
-
-func (w *world) eventually(what string, holds func() bool) {
-	w.Helper()
-	for limit := time.Now().Add(patience); !holds(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(limit) {
-			w.Fatalf("%s: not within %v", what, patience)
-		}
-	}
-}
-
-type process struct{ *exec.Cmd }
-
-// spawn starts a process, which ends with the test.
-func (w *world) spawn(c *exec.Cmd) process {
-	c.Dir, c.Stderr = w.dir, w.Output()
-	c.Env = append(c.Environ(), "RSQLD_ELECTION_TIMEOUT=2s")
-	w.must(c.Start())
-	p := process{c}
-	w.Cleanup(func() { p.end(syscall.SIGKILL) })
-	return p
-}
-
-// end signals a process and waits for it. Errors mean that it has already ended, or report the signal.
-func (p process) end(signal syscall.Signal) {
-	_ = p.Process.Signal(signal)
-	_ = p.Wait()
-}
-
-// start starts the node of a directory without waiting for it.
-func (w *world) start(program, node string, flags ...string) process {
-	return w.spawn(exec.Command(program, append([]string{"--data", node, "--listen", w.address(node), "--log-level", "warn"}, flags...)...))
+	return w.node(program, node).Run(w.T, args...)
 }
 
 // up starts a node and waits until it is ready.
-func (w *world) up(program, node string, flags ...string) process {
+func (w *world) up(program, node string, flags ...string) *launch.Node {
 	w.Helper()
-	p := w.start(program, node, flags...)
-	w.awaitSuccess(program, node, "health", "--ready")
-	return p
-}
-
-// awaitSuccess runs a command that needs a state which the cluster reaches by itself.
-func (w *world) awaitSuccess(program, node string, args ...string) {
-	w.Helper()
-	args = append(args, "--addr", w.address(node), "--cred", w.credential)
-	w.eventually(fmt.Sprint(node, args), func() bool {
-		_, err := release.Run(w.dir, program, args...)
-		return err == nil
-	})
-}
-
-// voters waits until the cluster of a node has three voters.
-func (w *world) voters(program, node string) {
-	w.eventually("three voters", func() bool { return strings.Count(w.client(program, node, "nodes"), "follower") == 2 })
+	n := w.node(program, node)
+	n.Start(w.T, flags...)
+	return n
 }
 
 // killUnderLoad kills the nodes after a number of acknowledged writes, and returns the id of the last one.
-func (w *world) killUnderLoad(node string, writes int, nodes ...process) (acknowledged int) {
+func (w *world) killUnderLoad(node string, writes int, nodes ...*launch.Node) (acknowledged int) {
+	output, input := io.Pipe()
 	c := exec.Command(w.writer, "load", w.dsn(node))
-	out, err := c.StdoutPipe()
-	w.must(err)
-	load := w.spawn(c)
-	for lines := bufio.NewScanner(out); lines.Scan(); {
+	c.Stdout = input
+	load := launch.Spawn(w.T, c)
+	defer output.Close()
+	go func() { input.CloseWithError(load.Wait()) }()
+	for lines := bufio.NewScanner(output); lines.Scan(); {
 		if acknowledged++; acknowledged == writes {
-			for _, p := range nodes {
-				p.end(syscall.SIGKILL)
+			for _, n := range nodes {
+				n.Kill()
 			}
-			w.must(load.Process.Kill())
+			_ = load.Signal(os.Kill) // it may have ended with its nodes
 		}
 	}
 	if acknowledged < writes {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"testing"
 
 	"github.com/rsqld/rsqld/db/driver"
@@ -15,7 +16,7 @@ func LeaderOf(t *testing.T, nodes ...*Process) (leader *Process) {
 	t.Helper()
 	harness.Eventually(t, "a leader", func(ctx context.Context) error {
 		for _, p := range nodes {
-			if p.command == nil {
+			if p.isDown() {
 				continue
 			}
 			if role, err := p.role(ctx); err == nil && role == "leader" {
@@ -68,7 +69,7 @@ func AwaitVoters(t *testing.T, voters int, nodes ...*Process) {
 // KillAll kills nodes as simultaneously as possible.
 func KillAll(nodes []*Process) {
 	for _, p := range nodes {
-		p.command.Process.Kill()
+		p.run.Signal(os.Kill)
 	}
 	for _, p := range nodes {
 		p.Kill()

@@ -157,7 +157,7 @@ func TestCrash(t *testing.T) {
 	for kill := range *crashKills {
 		<-time.After(time.Duration(100+chance.IntN(900)) * time.Millisecond) // a random moment
 		for _, p := range nodes {
-			if err := p.command.Process.Kill(); err != nil {
+			if err := p.run.Signal(os.Kill); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 // customer has a database and a token. Its table t has the rows 1 to some number.
@@ -110,7 +111,7 @@ func TestCustomersSurviveTheLoss(t *testing.T) {
 			leader.Kill()
 		}, args...)
 		if leader.Start(); code != 0 {
-			t.Fatalf("%v exits with %d after the loss of its leader:\n%s", args, code, harness.Tail(out, 20))
+			t.Fatalf("%v exits with %d after the loss of its leader:\n%s", args, code, launch.Tail(out, 20))
 		}
 		return out
 	}

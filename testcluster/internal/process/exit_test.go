@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 // TestBrokenLogEndsTheProcess proves that a node that cannot write its log exits with a code other than 0 and logs the
@@ -24,7 +25,7 @@ func TestBrokenLogEndsTheProcess(t *testing.T) {
 	// The open files can still be written. The node stops when it needs a new segment, unless its periodic search for
 	// deleted files comes first.
 	harness.Eventually(t, broken.Name+" to end", func(ctx context.Context) error {
-		if harness.IsClosed(broken.exited) {
+		if broken.isDown() {
 			return nil
 		}
 		err := harness.Execute(ctx, broken.Config(), "insert into big values(?)", make([]byte, 100_000))
@@ -33,22 +34,22 @@ func TestBrokenLogEndsTheProcess(t *testing.T) {
 		}
 		return err
 	})
-	if code := broken.command.ProcessState.ExitCode(); code <= 0 {
+	if code := broken.run.State().ExitCode(); code <= 0 {
 		t.Errorf("the exit code is %d", code)
 	}
 	log := broken.Logs.String()
 	hasReason := strings.Contains(log, "writing the log") || strings.Contains(log, ".wal was deleted or moved")
 	if !hasReason || strings.Contains(log, "goroutine ") {
-		t.Errorf("the log is\n%s", harness.Tail(log, 20))
+		t.Errorf("the log is\n%s", launch.Tail(log, 20))
 	}
 	LeaderOf(t, others...).Exec("insert into big values(1)")
 	broken.Launch()
 	select {
-	case <-broken.exited:
+	case <-broken.run.Ended():
 	case <-time.After(harness.Patience):
 		t.Fatal("the node starts without its log")
 	}
 	if !strings.Contains(broken.Logs.String(), "its log is missing") {
-		t.Errorf("the log is\n%s", harness.Tail(broken.Logs.String(), 20))
+		t.Errorf("the log is\n%s", launch.Tail(broken.Logs.String(), 20))
 	}
 }

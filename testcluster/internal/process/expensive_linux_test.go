@@ -60,8 +60,8 @@ func TestDrillExpensive(t *testing.T) {
 
 	peak := 0
 	for _, p := range nodes {
-		if harness.IsClosed(p.exited) {
-			t.Fatalf("%s has ended: %v\noutcomes: %v", p.Name, p.command.ProcessState, outcomes)
+		if p.isDown() {
+			t.Fatalf("%s has ended: %v\noutcomes: %v", p.Name, p.run.State(), outcomes)
 		}
 		peak = max(peak, Memory(t, p, "VmHWM")>>10)
 	}

@@ -15,6 +15,7 @@ import (
 	sqldump "github.com/rsqld/rsqld/db/dump"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 // fileRows returns the rows of a query on a database file.
@@ -246,7 +247,7 @@ func TestLoadKilled(t *testing.T) {
 	dir := t.TempDir()
 	c := exec.Command(Binary, "sql", "--addr", n.Address, "--cred", AdminOf(n))
 	c.Env = append(os.Environ(), "TMPDIR="+dir)
-	var says harness.SyncBuffer
+	var says launch.Log
 	c.Stdout, c.Stderr = &says, &says
 	stdin, err := c.StdinPipe()
 	if err == nil {

@@ -127,7 +127,7 @@ func (f *faults) join(p *Process) {
 		if time.Since(begun) > joinUnderLoad && !f.paused.Swap(true) {
 			f.count("pauses_for_joins")
 		}
-		if harness.IsClosed(p.exited) { // it could not reach the member in --join
+		if p.isDown() { // it could not reach the member in --join
 			p.Launch()
 		}
 		return harness.Manage(ctx, p.Config(), "health")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 // TestDrillGrowAndShrink proves that no write is lost or repeated while a cluster under load grows from 1 voter to 3
@@ -58,11 +59,11 @@ const exitRemoved = 3
 func (p *Process) awaitExit(code int) {
 	p.t.Helper()
 	select {
-	case <-p.exited:
+	case <-p.run.Ended():
 	case <-time.After(harness.Patience):
 		p.t.Fatalf("%s still runs", p.Name)
 	}
-	if got := p.command.ProcessState.ExitCode(); got != code {
+	if got := p.run.State().ExitCode(); got != code {
 		p.t.Errorf("%s exits with %d instead of %d", p.Name, got, code)
 	}
 }
@@ -109,9 +110,9 @@ func TestDrillAddressesChange(t *testing.T) {
 	}
 	begun := time.Now()
 	for i, p := range nodes {
-		p.Address = freeAddress(t)
+		p.Address = launch.Address(t)
 		for slices.Contains(before, p.Address) {
-			p.Address = freeAddress(t)
+			p.Address = launch.Address(t)
 		}
 		p.args = nil
 		if i > 0 {

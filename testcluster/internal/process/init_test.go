@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 // secretNodes returns processes that are started like those of a package: each has the same list of addresses and the same
@@ -149,7 +150,7 @@ func TestPrintedCommands(t *testing.T) {
 		}
 	}
 	n2.Stop()
-	n2.Logs, n2.args = new(harness.SyncBuffer), []string{"--log-format", "json"}
+	n2.Logs, n2.args = new(launch.Log), []string{"--log-format", "json"}
 	n2.Start()
 	n1.control("remove", "n2")
 	n2.awaitExit(exitRemoved)

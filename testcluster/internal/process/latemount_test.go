@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 // volumeWith returns a stopped node whose databases each have a row with their name.
@@ -59,21 +60,21 @@ func TestLateMount(t *testing.T) {
 	harness.Must(t, errors.Join(os.Symlink(volume, p.Data+".new"), os.Rename(p.Data+".new", p.Data)))
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
-		<-p.exited
+		<-p.run.Ended()
 		cancel()
 	}()
 	if err := harness.Execute(ctx, config, "create table late(a)"); err == nil {
 		t.Error("a write to the hidden directory was acknowledged")
 	}
 	harness.Eventually(t, "the node to stop", func(context.Context) error {
-		if !harness.IsClosed(p.exited) {
+		if !p.isDown() {
 			return errors.New("it runs")
 		}
 		return nil
 	})
 	log := p.Logs.String()
-	if code := p.command.ProcessState.ExitCode(); code != 1 || !strings.Contains(log, "below the mount") {
-		t.Errorf("the node exits with %d and logs\n%s", code, harness.Tail(log, 10))
+	if code := p.run.State().ExitCode(); code != 1 || !strings.Contains(log, "below the mount") {
+		t.Errorf("the node exits with %d and logs\n%s", code, launch.Tail(log, 10))
 	}
 	if !maps.Equal(filesBelow(t, volume), before) {
 		t.Error("the node has changed the volume")
@@ -94,7 +95,7 @@ func TestPositionOfAnotherDisk(t *testing.T) {
 	var found []string
 	harness.Eventually(t, "the incident", func(context.Context) error {
 		if found = remedy.FindStringSubmatch(p.Logs.String()); found == nil {
-			return errors.New(harness.Tail(p.Logs.String(), 10))
+			return errors.New(launch.Tail(p.Logs.String(), 10))
 		}
 		return nil
 	})

@@ -41,12 +41,12 @@ func startCapped(t *testing.T, memory string) capped {
 // measure checks the memory of the node during a function, and the processor time of a refusal.
 func (c capped) measure(t *testing.T, what string, refused bool, do func()) {
 	t.Helper()
-	if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", c.command.Process.Pid), []byte("5"), 0); err != nil { // resets the peak
+	if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", c.run.PID()), []byte("5"), 0); err != nil { // resets the peak
 		t.Fatal(err)
 	}
 	before, began := CPU(t, c.Process), time.Now()
 	do()
-	if harness.IsClosed(c.exited) {
+	if c.isDown() {
 		t.Fatalf("%s: the node has ended", what)
 	}
 	took, peak := CPU(t, c.Process)-before, Memory(t, c.Process, "VmHWM")>>10

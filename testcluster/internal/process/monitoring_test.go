@@ -18,6 +18,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 const monitoring = "../../../deploy/monitoring/"
@@ -58,14 +59,7 @@ func startPrometheus(t *testing.T, token string, nodes ...*Process) *prometheus 
 	address := free.Addr().String()
 	free.Close()
 	command := exec.Command("prometheus", "--config.file", config, "--storage.tsdb.path", dir, "--web.listen-address", address, "--log.level", "warn")
-	command.Stderr = t.Output()
-	if err := command.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		command.Process.Kill()
-		command.Wait()
-	})
+	launch.Spawn(t, command)
 	return &prometheus{t, "http://" + address}
 }
 

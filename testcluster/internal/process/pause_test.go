@@ -56,7 +56,7 @@ func TestDrillPausedNode(t *testing.T) {
 
 func (p *Process) signal(s syscall.Signal) {
 	p.t.Helper()
-	if err := p.command.Process.Signal(s); err != nil {
+	if err := p.run.Signal(s); err != nil {
 		p.t.Fatal(err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"sync"
@@ -13,8 +14,8 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/testcluster"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 // Process is an rsqld process with a fixed address that can be killed and restarted.
@@ -33,29 +34,20 @@ type Process struct {
 	// disk is the ID of a process in the mount namespace that has the small disk. Empty: there is none.
 	disk string
 
-	command *exec.Cmd
-	exited  chan struct{} // closed when the running command has exited
-	Logs    *harness.SyncBuffer
-}
-
-// freeAddress returns a loopback address for a process.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	address, err := testcluster.FreeAddress()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return address.String()
+	// run is the latest start of the program, or nil before the first.
+	run *launch.Process
+	// Logs has the output of all starts.
+	Logs *launch.Log
 }
 
 // New returns a process that is not started. args are additional flags.
 func New(t *testing.T, name string, args ...string) *Process {
 	t.Helper()
-	p := &Process{t: t, Name: name, Data: filepath.Join(t.TempDir(), name), Address: freeAddress(t), args: args, Logs: &harness.SyncBuffer{}}
+	p := &Process{t: t, Name: name, Data: filepath.Join(t.TempDir(), name), Address: launch.Address(t), args: args, Logs: &launch.Log{}}
 	t.Cleanup(func() {
 		p.Kill()
 		if t.Failed() {
-			t.Logf("--- log of %s\n%s", name, harness.Tail(p.Logs.String(), 60))
+			t.Logf("--- log of %s\n%s", name, launch.Tail(p.Logs.String(), 60))
 		}
 	})
 	return p
@@ -77,24 +69,20 @@ func (p *Process) Launch() {
 		args = append(args, "--advertise", p.Address)
 	}
 	whole := slices.Concat(p.wrapper, []string{cmp.Or(p.program, Binary)}, args)
-	p.command = exec.Command(whole[0], whole[1:]...)
-	p.command.Stdout, p.command.Stderr = p.Logs, p.Logs
-	if err := p.command.Start(); err != nil {
-		p.t.Fatal(err)
-	}
-	command, exited := p.command, make(chan struct{})
-	p.exited = exited
-	go func() {
-		command.Wait()
-		close(exited)
-	}()
+	command := exec.Command(whole[0], whole[1:]...)
+	command.Stdout, command.Stderr = p.Logs, p.Logs
+	run, err := launch.Start(command)
+	harness.Must(p.t, err)
+	p.run = run
 }
+
+func (p *Process) isDown() bool { return p.run == nil || p.run.State() != nil }
 
 // Await waits until the node is healthy: it has a leader and applies entries.
 func (p *Process) Await() {
 	p.t.Helper()
 	p.eventually("to be healthy", func(ctx context.Context) error {
-		if harness.IsClosed(p.exited) {
+		if p.isDown() {
 			p.t.Fatalf("%s exited before it was healthy:\n%s", p.Name, p.Logs)
 		}
 		return harness.Manage(ctx, p.Config(), "health")
@@ -103,24 +91,25 @@ func (p *Process) Await() {
 
 // Kill sends SIGKILL and waits for the end of the process.
 func (p *Process) Kill() {
-	if p.command == nil {
-		return
+	if p.run != nil {
+		p.run.Kill()
 	}
-	p.command.Process.Kill()
-	<-p.exited
-	p.command = nil
 }
 
 // Stop sends SIGTERM and returns the exit code.
 func (p *Process) Stop() int {
 	p.t.Helper()
-	if err := p.command.Process.Signal(syscall.SIGTERM); err != nil {
-		p.t.Fatal(err)
+	needSignals(p.t)
+	harness.Must(p.t, p.run.Signal(syscall.SIGTERM))
+	<-p.run.Ended()
+	return p.run.State().ExitCode()
+}
+
+func needSignals(t *testing.T) {
+	t.Helper()
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows cannot send a signal to a process")
 	}
-	<-p.exited
-	code := p.command.ProcessState.ExitCode()
-	p.command = nil
-	return code
 }
 
 // Config returns the configuration of clients for this node, with the administrator's credential.

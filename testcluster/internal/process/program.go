@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"testing"
 )
 
@@ -27,7 +28,10 @@ func RunTests(m *testing.M) int {
 	}
 	defer os.RemoveAll(dir)
 	Binary = filepath.Join(dir, "rsqld")
-	build := exec.Command("go", "build", "-o", Binary, "github.com/rsqld/rsqld")
+	if runtime.GOOS == "windows" {
+		Binary += ".exe"
+	}
+	build := exec.Command("go", "build", "-ldflags=-w", "-o", Binary, "github.com/rsqld/rsqld")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "building the program: %v\n%s", err, out)

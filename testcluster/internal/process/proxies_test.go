@@ -26,6 +26,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 // proxyName is the name of the proxy in the shipped files. The nodes know it only from their certificate.
@@ -49,7 +50,7 @@ func TestProxies(t *testing.T) {
 			p.expect(p.read(long, ""), "[[100000]]")
 
 			p.survive("killed", (*Process).Kill).Start()
-			p.survive("frozen", func(n *Process) { harness.Must(t, n.command.Process.Signal(syscall.SIGSTOP)) })
+			p.survive("frozen", func(n *Process) { harness.Must(t, n.run.Signal(syscall.SIGSTOP)) })
 		})
 	}
 }
@@ -80,7 +81,7 @@ type proxied struct {
 }
 
 func newProxied(t *testing.T) *proxied {
-	p := &proxied{t: t, dir: t.TempDir(), address: freeAddress(t)}
+	p := &proxied{t: t, dir: t.TempDir(), address: launch.Address(t)}
 	host, _, err := net.SplitHostPort(p.address)
 	harness.Must(t, err)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -160,14 +161,7 @@ func (p *proxied) run(program string, args ...string) {
 	if _, err := exec.LookPath(program); err != nil {
 		program = "/usr/sbin/" + program // which is only in the PATH of root
 	}
-	c, log := exec.CommandContext(p.t.Context(), program, args...), new(harness.SyncBuffer)
-	c.Stdout, c.Stderr = log, log
-	harness.Must(p.t, c.Start())
-	p.t.Cleanup(func() {
-		if err := c.Wait(); p.t.Failed() {
-			p.t.Logf("%s: %v\n%s", program, err, harness.Tail(log.String(), 30))
-		}
-	})
+	launch.Spawn(p.t, exec.Command(program, args...))
 	harness.Eventually(p.t, "the proxy to listen", func(context.Context) error {
 		conn, err := net.Dial("tcp", p.address)
 		if err != nil {

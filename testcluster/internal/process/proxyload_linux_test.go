@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 // cityTransaction adds one row.
@@ -67,7 +69,7 @@ func TestProxiesRates(t *testing.T) {
 // ownProxy starts rsqld proxy, and returns its URL.
 func (p *proxied) ownProxy() string {
 	own := *p
-	own.address = freeAddress(p.t)
+	own.address = launch.Address(p.t)
 	own.run(Binary, "proxy", "--listen", own.address, p.nodes[0].Address)
 	return "http://" + own.address
 }

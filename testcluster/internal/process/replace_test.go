@@ -190,7 +190,7 @@ func replace(t *testing.T, l *ledger, nodes []*Process, old, founder *Process) [
 	l.await(50)
 	fresh.eventuallyControl("remove", fmt.Sprint(id))
 	select {
-	case <-old.exited:
+	case <-old.run.Ended():
 	case <-time.After(harness.Patience):
 		t.Fatalf("%s still runs after its removal", old.Name)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 // stamped contains writers that record the log index of each of their rows.
@@ -286,7 +287,7 @@ func TestRestoreRefuses(t *testing.T) {
 func backgroundRestore(t *testing.T, through *Process, path string) (c *exec.Cmd, end func() (printed string, code int)) {
 	t.Helper()
 	c = exec.Command(Binary, "restore", "--yes", path, "--addr", through.Address, "--cred", AdminOf(through))
-	out := new(harness.SyncBuffer)
+	out := new(launch.Log)
 	c.Stdout, c.Stderr = out, out
 	if err := c.Start(); err != nil {
 		t.Fatal(err)

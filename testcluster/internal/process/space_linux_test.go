@@ -30,7 +30,7 @@ func (p *Process) limitFiles(bytes uint64) {
 		limit.Cur = math.MaxUint64
 	}
 	limit.Max = math.MaxUint64
-	_, _, errno := syscall.RawSyscall6(syscall.SYS_PRLIMIT64, uintptr(p.command.Process.Pid), 1, uintptr(unsafe.Pointer(&limit)), 0, 0, 0)
+	_, _, errno := syscall.RawSyscall6(syscall.SYS_PRLIMIT64, uintptr(p.run.PID()), 1, uintptr(unsafe.Pointer(&limit)), 0, 0, 0)
 	if errno != 0 {
 		p.t.Fatal(errno)
 	}

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rsqld/rsqld/testcluster/internal/harness"
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 var (
@@ -115,7 +115,7 @@ func runScript(t *testing.T, dir, script string) string {
 	addresses := make(map[string]string)
 	script = printedPort.ReplaceAllStringFunc(script, func(printed string) string {
 		if addresses[printed] == "" {
-			addresses[printed] = freeAddress(t)
+			addresses[printed] = launch.Address(t)
 		}
 		return addresses[printed]
 	})
@@ -133,14 +133,14 @@ func runScript(t *testing.T, dir, script string) string {
 	if failed == nil {
 		return string(out)
 	}
-	t.Errorf("%v\n%s", failed, harness.Tail(string(out), 40))
+	t.Errorf("%v\n%s", failed, launch.Tail(string(out), 40))
 	logs, err := filepath.Glob(filepath.Join(dir, "*.log"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range logs {
 		log, err := os.ReadFile(name)
-		t.Logf("--- %s, %v\n%s", name, err, harness.Tail(string(log), 20))
+		t.Logf("--- %s, %v\n%s", name, err, launch.Tail(string(log), 20))
 	}
 	return string(out)
 }

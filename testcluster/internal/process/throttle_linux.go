@@ -18,7 +18,7 @@ const (
 // Throttle limits a running process to a share of one core until the test ends. It pauses the process with signals while that has
 // used more, which needs no privileges, unlike a control group.
 func (p *Process) Throttle(share float64) {
-	pid, over := p.command.Process.Pid, make(chan struct{})
+	pid, over := p.run.PID(), make(chan struct{})
 	var throttling sync.WaitGroup
 	throttling.Go(func() {
 		if err := errors.Join(throttle(pid, share, over), unix.Kill(pid, unix.SIGCONT)); err != nil {

@@ -13,7 +13,7 @@ import (
 // CPU returns the processor time that a process has used. It requires Linux.
 func CPU(t *testing.T, p *Process) time.Duration {
 	t.Helper()
-	text := readFile(t, fmt.Sprintf("/proc/%d/stat", p.command.Process.Pid))
+	text := readFile(t, fmt.Sprintf("/proc/%d/stat", p.run.PID()))
 	fields := strings.Fields(text[strings.LastIndexByte(text, ')')+1:])
 	user, err := strconv.Atoi(fields[11])
 	system, wrong := strconv.Atoi(fields[12])
@@ -26,7 +26,7 @@ func CPU(t *testing.T, p *Process) time.Duration {
 // Memory returns a value of /proc/<pid>/status in KiB. VmHWM is the maximum resident set, which includes pages of
 // files.
 func Memory(t *testing.T, p *Process, what string) (kib int) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.command.Process.Pid))
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.run.PID()))
 	if err != nil {
 		return 0 // the process has not started or was killed, or the system is not Linux
 	}
@@ -38,4 +38,4 @@ func Memory(t *testing.T, p *Process, what string) (kib int) {
 }
 
 // PID returns the ID of the running process.
-func (p *Process) PID() int { return p.command.Process.Pid }
+func (p *Process) PID() int { return p.run.PID() }

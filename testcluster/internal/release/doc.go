@@ -2,5 +2,5 @@
 //
 // It needs git, a clone with the full history, and the modules of each release. Sources and programs are kept below
 // bin/verify, and a file appears there only when it is complete, so several tests may use the directory at the same time.
-// The package finds addresses for nodes, but starts none.
+// The package starts no node; package launch does.
 package release

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 // archive is an archive in a directory. key is the file with its key, or empty.
@@ -18,11 +20,11 @@ type archive struct{ dir, key string }
 // do that.
 func (n *node) addArchive(t *testing.T, old programs) {
 	t.Helper()
-	n.archive = &archive{dir: n.dir + ".archive"}
+	n.archive = &archive{dir: n.Data + ".archive"}
 	if old.ArchiveKey {
 		key, err := try(scratch, old.rsqld, "archive", "key")
 		check(t, err)
-		n.archive.key = n.beside("archive.key")
+		n.archive.key = n.Beside("archive.key")
 		check(t, os.WriteFile(n.archive.key, []byte(key), 0o600))
 	}
 }
@@ -43,8 +45,8 @@ var lastArchived = regexp.MustCompile(`(?s).* \d+ to (\d+) `)
 func (n *node) awaitArchive(t *testing.T) {
 	t.Helper()
 	want := applied(t, n)
-	await(t, "the archive", func() error {
-		list, err := n.try(n.archive.after("archive", "list")...)
+	launch.Await(t, "the archive", func() error {
+		list, err := n.Try(n.archive.after("archive", "list")...)
 		if match := lastArchived.FindStringSubmatch(list); match != nil {
 			if have, err := strconv.Atoi(match[1]); err == nil && have >= want {
 				return nil
@@ -58,7 +60,7 @@ func (n *node) awaitArchive(t *testing.T) {
 func (n *node) verifyArchive(t *testing.T) {
 	t.Helper()
 	n.awaitArchive(t)
-	n.run(t, n.archive.after("archive", "verify")...)
+	n.Run(t, n.archive.after("archive", "verify")...)
 }
 
 // checkEncrypted checks that the archive cannot be read without its key.
@@ -72,7 +74,7 @@ func (n *node) checkEncrypted(t *testing.T) {
 func (a *archive) restore(t *testing.T, rsqld string) *node {
 	t.Helper()
 	n := newNode(t, rsqld)
-	_, err := try(scratch, rsqld, a.after("archive", "--data", n.dir, "restore")...)
+	_, err := try(scratch, rsqld, a.after("archive", "--data", n.Data, "restore")...)
 	check(t, err)
 	return n.start(t)
 }

@@ -22,7 +22,7 @@ func (s *stores) checkBackupOfAll(t *testing.T, current programs, want map[strin
 	}
 	n := restoreAll(t, current, dir)
 	s.checkRestored(t, n, want)
-	n.run(t, "backup", "--all", dir, "--force")
+	n.Run(t, "backup", "--all", dir, "--force")
 
 	// The tokens prove that the restore key was read only if they fail without it.
 	check(t, os.Remove(key))
@@ -34,7 +34,7 @@ func (s *stores) checkBackupOfAll(t *testing.T, current programs, want map[strin
 func restoreAll(t *testing.T, p programs, dir string) *node {
 	t.Helper()
 	n := newNode(t, p.rsqld).start(t)
-	n.run(t, "restore", "--all", dir, "--keep-tokens", "--yes")
+	n.Run(t, "restore", "--all", dir, "--keep-tokens", "--yes")
 	return n
 }
 
@@ -42,7 +42,7 @@ func restoreAll(t *testing.T, p programs, dir string) *node {
 func (s *stores) checkArchivedKey(t *testing.T, current programs, want map[string]string) {
 	n, stored := newNode(t, current.rsqld), s.stoppedArchive()
 	glob(t, stored.dir, "restore-key/*/*")
-	_, err := try(scratch, n.rsqld, stored.after("archive", "--data", n.dir, "--keep-tokens", "restore")...)
+	_, err := try(scratch, n.Program, stored.after("archive", "--data", n.Data, "--keep-tokens", "restore")...)
 	check(t, err)
 	s.checkRestored(t, n.start(t), want)
 }
@@ -50,8 +50,8 @@ func (s *stores) checkArchivedKey(t *testing.T, current programs, want map[strin
 // checkSuccessor opens a cluster in which the release itself has used a restore key.
 func (s *stores) checkSuccessor(t *testing.T, current programs, want map[string]string) {
 	n := restoreAll(t, s.old, s.file(backupOfAll))
-	n.kill(t)
-	n.rsqld = current.rsqld
+	n.Kill()
+	n.Program = current.rsqld
 	s.checkRestored(t, n.start(t).awaitUpgrade(t), want)
 }
 
@@ -62,7 +62,7 @@ func (s *stores) checkRestored(t *testing.T, n *node, want map[string]string) {
 	s.checkDatabases(t, n, stopped)
 	n.checkVersion4(t)
 	oldShell, reader := *n, "@"+s.file("reader.token")
-	oldShell.rsqld = s.old.rsqld
+	oldShell.Program = s.old.rsqld
 	_, err := oldShell.tryAs(reader, "sql", "-c", "SELECT * FROM times")
 	check(t, err)
 	_, err = n.tryAs(reader, "sql", "-c", "DELETE FROM times")

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 	"github.com/rsqld/rsqld/testcluster/internal/release"
 )
 
@@ -77,28 +79,30 @@ func (c scriptCase) checkAgainst(t *testing.T, r release.Release, current progra
 // run executes the script beside a new node.
 func (c scriptCase) run(t *testing.T, server, clients programs) outcome {
 	n := newNode(t, server.rsqld)
-	dir, bin := n.beside("."), t.TempDir()
+	dir, bin := n.Beside("."), t.TempDir()
 	check(t, os.Symlink(clients.rsqld, filepath.Join(bin, "rsqld")))
 	check(t, os.Symlink(clients.user, filepath.Join(bin, "app")))
 	variables := []string{
 		"PATH=" + bin + ":" + os.Getenv("PATH"), "HOME=" + dir, "LC_ALL=C", "NODE_PROGRAM=" + server.rsqld,
-		"A=" + n.address, "DSN=" + dsn(n), "RSQLD_ADDR=" + n.address, "RSQLD_CRED=" + n.credential,
+		"A=" + n.Address, "DSN=" + dsn(n), "RSQLD_ADDR=" + n.Address, "RSQLD_CRED=" + n.Credential,
 	}
 	if strings.Contains(c.script, "$ARCHIVE") {
-		n.archive = &archive{dir: n.beside("archive")}
+		n.archive = &archive{dir: n.Beside("archive")}
 		variables = append(variables, "ARCHIVE=file://"+n.archive.dir)
 	}
-	defer n.start(t, "--http-host", "shop.test").kill(t)
+	defer n.start(t, "--http-host", "shop.test").Kill()
 	if n.archive != nil {
 		n.awaitArchive(t)
 	}
 	if strings.Contains(c.script, "$OTHER_ADDR") {
 		other := newNode(t, server.rsqld).start(t)
-		defer other.kill(t)
-		variables = append(variables, "OTHER_ADDR="+other.address, "OTHER_CRED="+other.credential)
+		defer other.Kill()
+		variables = append(variables, "OTHER_ADDR="+other.Address, "OTHER_CRED="+other.Credential)
 	}
-	variables = append(variables, "T="+strings.TrimSpace(n.run(t, "user", "add", "me", "--role", "admin")))
+	variables = append(variables, "T="+strings.TrimSpace(n.Run(t, "user", "add", "me", "--role", "admin")))
 	script := readFile(t, "testdata/cases/prelude.sh") + c.script
-	output, err := tryWith(dir, variables, "bash", temporaryFile(t, script))
+	bash := exec.Command("bash", temporaryFile(t, script))
+	bash.Dir, bash.Env = dir, variables
+	output, err := launch.Output(bash)
 	return outcome{output, err}
 }

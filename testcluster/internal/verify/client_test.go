@@ -3,10 +3,14 @@
 package verify
 
 import (
+	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 // TestDriver proves that a program works with a new cluster, with the driver of its release and after it was built again.
@@ -27,10 +31,10 @@ func TestDriver(t *testing.T) {
 // useDatabases checks that the path of a data source name and a bound user select a database. The program has already
 // filled default.
 func (p programs) useDatabases(t *testing.T, n *node) {
-	n.run(t, "database", "create", shop)
-	n.run(t, "database", "create", "blog", "--max-size", "1MB")
+	n.Run(t, "database", "create", shop)
+	n.Run(t, "database", "create", "blog", "--max-size", "1MB")
 	p.use(t, "client", dsn(n.in(shop))+concurrent)
-	author := userDSN(n.run(t, "user", "add", "author", "--database", "blog"), n)
+	author := userDSN(n.Run(t, "user", "add", "author", "--database", "blog"), n)
 	p.use(t, "schema", author)
 	p.use(t, "fill", author, "author")
 	for database, round := range map[string]string{"": "client", shop: "client", "blog": "author"} {
@@ -44,7 +48,7 @@ func (p programs) useDatabases(t *testing.T, n *node) {
 	}
 	refused("too_large", author, "INSERT INTO vals(v) VALUES (zeroblob(2000000))")
 	refused("denied", strings.Replace(author, "/?", "/"+shop+"?", 1), "SELECT 'bound'")
-	n.run(t, "database", "drop", shop, "--yes")
+	n.Run(t, "database", "drop", shop, "--yes")
 	refused("no_database", dsn(n.in(shop)), "SELECT 'dropped'")
 }
 
@@ -72,13 +76,13 @@ func TestKeys(t *testing.T) {
 func TestShell(t *testing.T) {
 	forClients(t, func(t *testing.T, old, current programs) {
 		n := newNode(t, current.rsqld).start(t)
-		n.rsqld = old.rsqld
-		n.run(t, "sql", "-c", "CREATE TABLE t(a); INSERT INTO t VALUES (7)")
+		n.Program = old.rsqld
+		n.Run(t, "sql", "-c", "CREATE TABLE t(a); INSERT INTO t VALUES (7)")
 		for _, command := range []string{"nodes", "verify", "sessions", "top", "time", "token", "set sql.max_rows=1000", "user add reader", "user list",
 			"backup copy", "restore copy --yes", "dump"} {
-			n.run(t, strings.Fields(command)...)
+			n.Run(t, strings.Fields(command)...)
 		}
-		if got := n.run(t, "sql", "-c", "SELECT a FROM t"); got != "a\n7\n" {
+		if got := n.Run(t, "sql", "-c", "SELECT a FROM t"); got != "a\n7\n" {
 			t.Errorf("the table contains %q", got)
 		}
 		if old.Databases {
@@ -92,37 +96,37 @@ func TestShell(t *testing.T) {
 
 // administerDatabases uses the commands for named databases. The table t of default contains 7.
 func (n *node) administerDatabases(t *testing.T) {
-	n.run(t, "database", "create", shop, "--max-size", "2MB")
-	n.run(t, "database", "create", "blog")
-	n.run(t, "database", "limit", "blog", "3MB")
-	token := strings.TrimSpace(n.run(t, "user", "add", "clerk", "--database", shop))
+	n.Run(t, "database", "create", shop, "--max-size", "2MB")
+	n.Run(t, "database", "create", "blog")
+	n.Run(t, "database", "limit", "blog", "3MB")
+	token := strings.TrimSpace(n.Run(t, "user", "add", "clerk", "--database", shop))
 	n.checkDatabaseList(t, "blog,3145728,0,", "default,,0,", "shop,2097152,1,")
 	_, err := n.tryAs(token, "sql", "-c", "CREATE TABLE t(a); INSERT INTO t VALUES (8)")
 	check(t, err)
-	n.in(shop).run(t, "backup", "shop.sqlite")
-	n.in("blog").run(t, "restore", "shop.sqlite", "--yes")
-	n.in(shop).run(t, "top")
-	if dump := n.in("blog").run(t, "dump"); !strings.Contains(dump, "VALUES(1,8)") {
+	n.in(shop).Run(t, "backup", "shop.sqlite")
+	n.in("blog").Run(t, "restore", "shop.sqlite", "--yes")
+	n.in(shop).Run(t, "top")
+	if dump := n.in("blog").Run(t, "dump"); !strings.Contains(dump, "VALUES(1,8)") {
 		t.Errorf("the dump of the restored database is\n%s", dump)
 	}
 	n.expect(t, ".use blog\nSELECT a FROM t", "8")
 	n.expect(t, "SELECT a FROM t", "7")
-	n.run(t, "database", "drop", shop, "--yes")
+	n.Run(t, "database", "drop", shop, "--yes")
 	n.checkDatabaseList(t, "blog,3145728,0,", "default,,0,")
 }
 
 // administerAll uses the commands for the whole cluster. The table t contains 7 in default, and 8 in blog.
 func (n *node) administerAll(t *testing.T) {
-	n.run(t, "database", "create", "trial", "--from", "blog")
-	n.run(t, "sql", "--all-databases", "-c", "UPDATE t SET a = a + 10")
-	n.run(t, "backup", "--all", backupOfAll)
-	n.run(t, "sql", "--all-databases", "-c", "DELETE FROM t")
-	n.run(t, "restore", "--all", backupOfAll, "--yes")
+	n.Run(t, "database", "create", "trial", "--from", "blog")
+	n.Run(t, "sql", "--all-databases", "-c", "UPDATE t SET a = a + 10")
+	n.Run(t, "backup", "--all", backupOfAll)
+	n.Run(t, "sql", "--all-databases", "-c", "DELETE FROM t")
+	n.Run(t, "restore", "--all", backupOfAll, "--yes")
 	for database, want := range map[string]string{"": "17", "blog": "18", "trial": "18"} {
 		n.in(database).expect(t, "SELECT a FROM t", want)
 	}
 	// The exit code depends on the machine, because a nearly full disk is a warning.
-	if screen, err := n.try("status"); !strings.Contains(screen, n.address) || !strings.Contains(screen, "leader") {
+	if screen, err := n.Try("status"); !strings.Contains(screen, n.Address) || !strings.Contains(screen, "leader") {
 		t.Errorf("the status is\n%s(%v)", screen, err)
 	}
 }
@@ -133,11 +137,13 @@ func TestEnvironment(t *testing.T) {
 	check(t, err)
 	first := newNode(t, current.rsqld).start(t)
 	second := first.sibling(t, "n2")
-	variables := append([]string{"RSQLD_DATA=" + second.dir, "RSQLD_NAME=service", "RSQLD_JOIN=" + first.address,
-		"RSQLD_JOIN_TOKEN=@" + filepath.Join(first.dir, "join-token"), "RSQLD_LEARNER=true"}, patientNodes...)
-	second.process = spawn(t, first.dir, variables, current.rsqld, "--listen", second.address)
-	second.awaitSuccess(t, "health", "--ready")
-	list, err := execute(scratch, []string{"RSQLD_CRED=" + first.credential}, current.rsqld, "nodes", "--addr", first.address)
+	variables := append([]string{"RSQLD_DATA=" + second.Data, "RSQLD_NAME=service", "RSQLD_JOIN=" + first.Address,
+		"RSQLD_JOIN_TOKEN=@" + filepath.Join(first.Data, "join-token"), "RSQLD_LEARNER=true"}, patientNodes...)
+	command := exec.Command(current.rsqld, "--listen", second.Address)
+	command.Dir, command.Env = first.Data, append(os.Environ(), variables...)
+	second.Process = launch.Spawn(t, command)
+	second.AwaitSuccess(t, "health", "--ready")
+	list, err := execute(scratch, []string{"RSQLD_CRED=" + first.Credential}, current.rsqld, "nodes", "--addr", first.Address)
 	if err != nil || !strings.Contains(list, ",service,") || !strings.Contains(list, "learner") {
 		t.Errorf("the members are %s (%v)", list, err)
 	}

@@ -59,7 +59,7 @@ func (s *stores) rows(t *testing.T, n *node) string {
 	if s.old.Execution >= 6 {
 		queries += version6Rows
 	}
-	return n.run(t, "sql", "--format", "csv", "--level", "strong", "-c", queries)
+	return n.Run(t, "sql", "--format", "csv", "--level", "strong", "-c", queries)
 }
 
 // checkRows compares the rows of some databases.
@@ -77,8 +77,8 @@ func (s *stores) read(t *testing.T, n *node) content {
 	for _, name := range s.databases(t, n) {
 		n := n.in(name)
 		c.rows[name] = s.rows(t, n)
-		c.facts = append(c.facts, name+": "+n.run(t, "sql", "-c", statistics))
-		n.run(t, "sql", "-c", "INSERT INTO last_change VALUES (1)")
+		c.facts = append(c.facts, name+": "+n.Run(t, "sql", "-c", statistics))
+		n.Run(t, "sql", "-c", "INSERT INTO last_change VALUES (1)")
 		if s.feed && slices.Contains(s.lasting(), name) {
 			if c.changes[name] = s.old.use(t, "feed", dsn(n), s.firstChange); c.changes[name] == "" {
 				t.Fatalf("the change feed of the database %q is empty", name)
@@ -90,15 +90,15 @@ func (s *stores) read(t *testing.T, n *node) content {
 
 func (s *stores) facts(t *testing.T, n *node) []string {
 	t.Helper()
-	facts := lastingStatus.FindAllString(n.run(t, "sql", "-c", ".status"), -1)
-	facts = append(facts, columns(n.run(t, "nodes"), 0, 1, 3)...)
+	facts := lastingStatus.FindAllString(n.Run(t, "sql", "-c", ".status"), -1)
+	facts = append(facts, columns(n.Run(t, "nodes"), 0, 1, 3)...)
 	if s.users {
-		facts = append(facts, columns(n.run(t, "user", "list"), 0, 1, 2, 3, 4)...)
-		facts = append(facts, columns(n.run(t, "token", "list"), 0, 1, 2, 5, 6)...)
+		facts = append(facts, columns(n.Run(t, "user", "list"), 0, 1, 2, 3, 4)...)
+		facts = append(facts, columns(n.Run(t, "token", "list"), 0, 1, 2, 5, 6)...)
 	}
 	if s.old.Databases {
-		facts = append(facts, columns(n.run(t, "database", "list"), 0, 1, 3, 4)...)
-		facts = append(facts, columns(n.run(t, "user", "list"), 0, 6)...)
+		facts = append(facts, columns(n.Run(t, "database", "list"), 0, 1, 3, 4)...)
+		facts = append(facts, columns(n.Run(t, "user", "list"), 0, 6)...)
 	}
 	return facts
 }

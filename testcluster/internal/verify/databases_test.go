@@ -27,7 +27,7 @@ func (s *stores) databases(t *testing.T, n *node) []string {
 	t.Helper()
 	names := []string{""}
 	if s.old.Databases {
-		for _, row := range columns(n.run(t, "database", "list"), 0) {
+		for _, row := range columns(n.Run(t, "database", "list"), 0) {
 			if name := strings.TrimSuffix(row, ","); name != "default" {
 				names = append(names, name)
 			}
@@ -38,7 +38,7 @@ func (s *stores) databases(t *testing.T, n *node) []string {
 
 func (n *node) databaseID(t *testing.T, name string) string {
 	t.Helper()
-	for _, row := range columns(n.run(t, "database", "list"), 0, 1) {
+	for _, row := range columns(n.Run(t, "database", "list"), 0, 1) {
 		if id, found := strings.CutPrefix(row, name+","); found {
 			return strings.TrimSuffix(id, ",")
 		}
@@ -56,39 +56,39 @@ func (s *stores) lasting() []string {
 }
 
 func (s *stores) createDatabases(t *testing.T, n *node) {
-	n.run(t, "set", "databases.max=77")
-	n.run(t, "database", "create", shop, "--max-size", fmt.Sprint(firstLimit>>20, "MB"))
+	n.Run(t, "set", "databases.max=77")
+	n.Run(t, "database", "create", shop, "--max-size", fmt.Sprint(firstLimit>>20, "MB"))
 	for _, name := range []string{"gone", "draft", "blog"} {
-		n.run(t, "database", "create", name)
+		n.Run(t, "database", "create", name)
 	}
-	s.keep(t, "clerk.token", n.run(t, "user", "add", "clerk", "--database", shop))
-	s.keep(t, "former.token", n.run(t, "user", "add", "former", "--database", "gone"))
+	s.keep(t, "clerk.token", n.Run(t, "user", "add", "clerk", "--database", shop))
+	s.keep(t, "former.token", n.Run(t, "user", "add", "former", "--database", "gone"))
 }
 
 func (s *stores) dropDatabase(t *testing.T, n *node) {
 	s.dropped, s.beforeDrop = s.rows(t, n.in("gone")), strconv.Itoa(applied(t, n))
-	n.run(t, "database", "drop", "gone", "--yes")
+	n.Run(t, "database", "drop", "gone", "--yes")
 }
 
 // changeDatabases writes each kind of entry about databases. The state behind executes them again.
 func (s *stores) changeDatabases(t *testing.T, n *node) {
-	n.run(t, "database", "limit", shop, fmt.Sprint(secondLimit>>20, "MB"))
+	n.Run(t, "database", "limit", shop, fmt.Sprint(secondLimit>>20, "MB"))
 	for _, name := range []string{"draft", "blog"} {
 		s.fill(t, n.in(name), "last")
-		n.run(t, "database", "drop", name, "--yes")
+		n.Run(t, "database", "drop", name, "--yes")
 	}
-	n.run(t, "database", "create", "blog")
+	n.Run(t, "database", "create", "blog")
 	s.old.use(t, "schema", dsn(n.in("blog")))
 	s.fill(t, n.in("blog"), "another")
 	if s.old.Execution >= 4 {
-		n.run(t, "database", "create", "fork", "--from", "blog")
+		n.Run(t, "database", "create", "fork", "--from", "blog")
 	}
 }
 
 // checkDatabaseList checks the name, the size limit and the number of users of each database, in the order of names.
 func (n *node) checkDatabaseList(t *testing.T, want ...string) {
 	t.Helper()
-	got := columns(n.run(t, "database", "list"), 0, 3, 4)
+	got := columns(n.Run(t, "database", "list"), 0, 3, 4)
 	if slices.Sort(got); !slices.Equal(got, want) {
 		t.Errorf("the databases are %q, want %q", got, want)
 	}
@@ -135,7 +135,7 @@ func (s *stores) checkArchivedDatabases(t *testing.T, current programs, want map
 	s.checkRows(t, n, want)
 	n.in(shop).checkLimit(t, firstLimit)
 
-	n.run(t, "database", "create", "gone")
-	n.in("gone").run(t, stored.after("archive", "--index", s.beforeDrop, "--yes", "restore")...)
+	n.Run(t, "database", "create", "gone")
+	n.in("gone").Run(t, stored.after("archive", "--index", s.beforeDrop, "--yes", "restore")...)
 	sameLines(t, "rows of the dropped database", s.rows(t, n.in("gone")), s.dropped)
 }

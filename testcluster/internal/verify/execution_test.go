@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 // checkExecution checks that a node uses the execution version of the release. A later program may change to a newer
@@ -28,7 +29,7 @@ func (s *stores) checkExecution(t *testing.T, n *node) {
 // awaitUpgrade waits until a node uses the newest execution version. Each change of the version interrupts reads.
 func (n *node) awaitUpgrade(t *testing.T) *node {
 	t.Helper()
-	await(t, "the newest execution version", func() error {
+	launch.Await(t, "the newest execution version", func() error {
 		if got := n.status(t, "execution"); got != fmt.Sprint(engine.NewestVersion) {
 			return fmt.Errorf("the node uses version %s", got)
 		}
@@ -48,7 +49,7 @@ SELECT n, count(*) FROM listed GROUP BY n;`
 // writeVersion3 executes statements that execution version 2 refuses, or executes with another result.
 func (n *node) writeVersion3(t *testing.T) {
 	t.Helper()
-	n.run(t, "sql", "-c", `
+	n.Run(t, "sql", "-c", `
 CREATE TABLE IF NOT EXISTS vectors(id INTEGER PRIMARY KEY, v F32_BLOB(2), distance);
 CREATE INDEX IF NOT EXISTS vectors_v ON vectors(libsql_vector_idx(v));
 CREATE TABLE IF NOT EXISTS listed(n INTEGER) STRICT;
@@ -79,7 +80,7 @@ SELECT rowid, * FROM altered ORDER BY rowid;`
 // 'email' for each row, and the table gets a check that its row violates.
 func (n *node) writeVersion4(t *testing.T) {
 	t.Helper()
-	n.run(t, "sql", "-c", `
+	n.Run(t, "sql", "-c", `
 DROP TABLE IF EXISTS altered;
 CREATE TABLE altered(a, "false");
 INSERT INTO altered(a) VALUES (5);
@@ -108,7 +109,7 @@ SELECT rowid, what, quote(v) FROM switched ORDER BY rowid;`
 // writeVersion5 stores results that depend on the switches of a session, and on the random key of an entry.
 func (n *node) writeVersion5(t *testing.T) {
 	t.Helper()
-	n.run(t, "sql", "-c", `
+	n.Run(t, "sql", "-c", `
 CREATE TABLE IF NOT EXISTS switched(what, v);
 INSERT INTO switched VALUES ('secret', randomblob(16)), ('like', x'61' LIKE 'a');
 PRAGMA like_blobs=on;
@@ -133,7 +134,7 @@ SELECT * FROM searched;`
 // and a search in a view.
 func (n *node) writeVersion6(t *testing.T) {
 	t.Helper()
-	n.run(t, "sql", "-c", `
+	n.Run(t, "sql", "-c", `
 CREATE TABLE IF NOT EXISTS rebuilt(id INTEGER PRIMARY KEY);
 CREATE TABLE IF NOT EXISTS referring(id REFERENCES rebuilt ON DELETE CASCADE);
 INSERT OR IGNORE INTO rebuilt SELECT value FROM generate_series(1, 3);
@@ -158,28 +159,28 @@ func (n *node) checkVersion6(t *testing.T) {
 
 // checkIncident checks that an incident of the release remains after its cause is gone.
 func (s *stores) checkIncident(t *testing.T, current programs) {
-	s.copy(t, s.file(stopped), s.node.dir)
-	check(t, os.RemoveAll(s.node.dir+".archive"))
-	check(t, os.Mkdir(s.node.dir+".archive", 0o700))
+	s.copy(t, s.file(stopped), s.node.Data)
+	check(t, os.RemoveAll(s.node.Data+".archive"))
+	check(t, os.Mkdir(s.node.Data+".archive", 0o700))
 	n, want := s.start(t, s.old), ""
-	await(t, "an incident", func() error {
-		want = n.run(t, "incidents")
+	launch.Await(t, "an incident", func() error {
+		want = n.Run(t, "incidents")
 		if !strings.Contains(want, "restarted_archive") {
 			return fmt.Errorf("the incidents are %q", want)
 		}
 		return nil
 	})
 	n.awaitArchive(t)
-	n.kill(t)
+	n.Kill()
 	n = s.start(t, current)
-	defer n.kill(t)
-	sameLines(t, "incidents", n.run(t, "incidents"), want)
+	defer n.Kill()
+	sameLines(t, "incidents", n.Run(t, "incidents"), want)
 }
 
 // writeLong executes a write with so many steps that it is rehearsed on any machine.
 func (n *node) writeLong(t *testing.T) {
 	t.Helper()
-	n.run(t, "sql", "-c", `WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 400000)
+	n.Run(t, "sql", "-c", `WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 400000)
 INSERT INTO switched SELECT 'long', sum(i) FROM c`)
 }
 
@@ -187,5 +188,5 @@ INSERT INTO switched SELECT 'long', sum(i) FROM c`)
 func (n *node) checkLong(t *testing.T) {
 	t.Helper()
 	n.expect(t, "SELECT v FROM switched WHERE what = 'long'", "80000200000")
-	sameLines(t, "format of the change feed", readFile(t, filepath.Join(n.dir, "db", "changes", "format")), "2\n")
+	sameLines(t, "format of the change feed", readFile(t, filepath.Join(n.Data, "db", "changes", "format")), "2\n")
 }

@@ -14,9 +14,9 @@ func (s *stores) checkJournal(t *testing.T, current programs) {
 	migrate := []string{"sql", "--all-databases", "--journal", s.file(journal), "-c", script}
 	n := s.open(t, s.old, stopped)
 	line := func(state, name string) string { return state + " " + name + "/" + n.databaseID(t, name) + "\n" }
-	n.in("draft").run(t, "sql", "-c", "INSERT INTO mirror VALUES (1)")
+	n.in("draft").Run(t, "sql", "-c", "INSERT INTO mirror VALUES (1)")
 	n.refuses(t, "done: 3, done before: 0, failed: 1, not begun: 0, unknown: 0", migrate...)
-	n.in("draft").run(t, "sql", "-c", "DELETE FROM mirror")
+	n.in("draft").Run(t, "sql", "-c", "DELETE FROM mirror")
 
 	// Without its last line, the journal is that of a command that was killed during the last commit.
 	text := strings.TrimSuffix(readFile(t, s.file(journal)), line("done", shop))
@@ -24,12 +24,12 @@ func (s *stores) checkJournal(t *testing.T, current programs) {
 		t.Fatalf("the journal lacks a state:\n%s", text)
 	}
 	s.keep(t, journal, text)
-	n.stop(t)
+	n.Stop(t)
 
 	n = s.start(t, current).awaitUpgrade(t)
 	n.refuses(t, "done: 1, done before: 2, failed: 0, not begun: 0, unknown: 1", migrate...)
 	s.keep(t, journal, readFile(t, s.file(journal))+line("done", shop))
-	n.run(t, migrate...)
+	n.Run(t, migrate...)
 	for _, name := range s.databases(t, n) {
 		n.in(name).expect(t, "SELECT n, id FROM counter, mirror", "1,1")
 	}

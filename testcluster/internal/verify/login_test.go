@@ -17,11 +17,11 @@ func (s *stores) checkLogins(t *testing.T, current programs) {
 		check(t, err)
 		return out
 	}
-	run(s.old, "login", "admin", "--addr", n.address, "--cred", n.credential)
-	run(s.old, "login", "clerk", "--addr", n.address, "--token", "@"+s.file("clerk.token"))
+	run(s.old, "login", "admin", "--addr", n.Address, "--cred", n.Credential)
+	run(s.old, "login", "clerk", "--addr", n.Address, "--token", "@"+s.file("clerk.token"))
 	const query = "SELECT DISTINCT k FROM pairs"
 	for _, p := range []programs{s.old, current} {
-		sameLines(t, "logins", run(p, "login", "--list"), fmt.Sprintf("  admin %s\n* clerk %[1]s\n", n.address))
+		sameLines(t, "logins", run(p, "login", "--list"), fmt.Sprintf("  admin %s\n* clerk %[1]s\n", n.Address))
 		sameLines(t, "rows of the current login", run(p, "sql", "-c", query), "k\nfirstshop\n")
 		sameLines(t, "rows of the other login", run(p, "sql", "--login", "admin", "-c", query), "k\nfirst\n")
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 	"github.com/rsqld/rsqld/testcluster/internal/release"
 )
 
@@ -128,7 +129,7 @@ func runReleasedTests(t *testing.T, source, pkg, skip string) map[string]error {
 		"go", "test", "-c", "-vet=off", "-ldflags=-s -w", overlay(t, paths), "-o", program)
 	check(t, err)
 	output, err := release.Run(filepath.Join(source, pkg), program,
-		"-test.short", "-test.parallel=4", "-test.timeout="+patience.String(), "-test.skip="+skip)
+		"-test.short", "-test.parallel=4", "-test.timeout="+launch.Patience.String(), "-test.skip="+skip)
 	failures := map[string]error{}
 	for _, match := range failedTest.FindAllStringSubmatch(output, -1) {
 		failures[match[1]] = errors.New(match[0])

@@ -18,7 +18,7 @@ func TestStores(t *testing.T) {
 			want[state] = s.read(t, n)
 			s.checkExecution(t, n)
 			s.checkFeatures(t, n, state)
-			n.kill(t)
+			n.Kill()
 			t.Run(state, func(t *testing.T) {
 				n := s.open(t, current, state).awaitUpgrade(t)
 				s.read(t, n).compare(t, want[state])
@@ -120,7 +120,7 @@ func (s *stores) checkUsers(t *testing.T, n *node) {
 		{"--token", "@reader.token", "DELETE FROM times", false},
 		{"--token", "@revoked.token", "SELECT 1", false},
 	} {
-		if _, err := try(s.file("."), n.rsqld, "sql", "--addr", n.address, use.flag, use.value, "-c", use.sql); (err == nil) != use.permitted {
+		if _, err := try(s.file("."), n.Program, "sql", "--addr", n.Address, use.flag, use.value, "-c", use.sql); (err == nil) != use.permitted {
 			t.Errorf("%+v: %v", use, err)
 		}
 	}
@@ -129,8 +129,8 @@ func (s *stores) checkUsers(t *testing.T, n *node) {
 // checkJoins checks that old join tokens admit nodes, which get the same content.
 func (s *stores) checkJoins(t *testing.T, n *node) {
 	n.sibling(t, "by-token").join(t, n, s.file("learner.token"), "--learner")
-	n.sibling(t, "by-first-token").join(t, n, filepath.Join(n.dir, "join-token"), "--learner")
-	n.awaitSuccess(t, "verify")
+	n.sibling(t, "by-first-token").join(t, n, filepath.Join(n.Data, "join-token"), "--learner")
+	n.AwaitSuccess(t, "verify")
 }
 
 // checkFiles loads the backup, the dump and the archive into new clusters. A program that is built again finds its times in them.
@@ -151,10 +151,10 @@ func (s *stores) checkFiles(t *testing.T, current programs, want map[string]stri
 			started := newNode(t, current.rsqld).start(t)
 			for _, database := range s.lasting() {
 				if database != "" {
-					started.run(t, "database", "create", database)
+					started.Run(t, "database", "create", database)
 				}
 				n := started.in(database)
-				n.run(t, command(database)...)
+				n.Run(t, command(database)...)
 				sameLines(t, "rows of "+database+name, s.rows(t, n), want[database])
 				current.use(t, "time", dsn(n)+timeFormat)
 			}
@@ -171,11 +171,11 @@ func (s *stores) stoppedArchive() *archive {
 // format of the change feed.
 func (s *stores) checkReturn(t *testing.T, current programs, want content) {
 	n := s.open(t, s.old, stopped)
-	n.run(t, "set", "cluster.upgrade=manual")
-	n.stop(t)
+	n.Run(t, "set", "cluster.upgrade=manual")
+	n.Stop(t)
 	n = s.start(t, current)
 	s.checkExecution(t, n)
 	s.read(t, n)
-	n.stop(t)
+	n.Stop(t)
 	s.read(t, s.start(t, s.old)).compare(t, want)
 }

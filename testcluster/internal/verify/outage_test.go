@@ -30,17 +30,17 @@ func (s *stores) checkOutage(t *testing.T, current programs, before map[string]s
 		n := s.open(t, current, outage)
 		n.awaitOutage(t)
 		s.checkRows(t, n, others)
-		n.stop(t)
-		copyDir(t, filepath.Join(s.file(stopped), lost), filepath.Join(n.dir, lost))
-		n.start(t).in(shop).awaitSuccess(t, "sql", "-c", "SELECT * FROM counter")
+		n.Stop(t)
+		copyDir(t, filepath.Join(s.file(stopped), lost), filepath.Join(n.Data, lost))
+		n.start(t).in(shop).AwaitSuccess(t, "sql", "-c", "SELECT * FROM counter")
 		s.checkRows(t, n, want)
 	})
 	t.Run("archive", func(t *testing.T) {
 		n := s.open(t, current, outage)
 		n.awaitOutage(t)
-		n.run(t, "set", "cluster.upgrade=auto")
+		n.Run(t, "set", "cluster.upgrade=auto")
 		stored := archive{dir: s.file(outage + ".archive"), key: n.archive.key}
-		n.awaitUpgrade(t).in(shop).run(t, stored.after("archive", "--yes", "restore")...)
+		n.awaitUpgrade(t).in(shop).Run(t, stored.after("archive", "--yes", "restore")...)
 		s.checkRows(t, n, want)
 		s.checkDatabases(t, n, stopped)
 	})
@@ -50,32 +50,31 @@ func (s *stores) checkOutage(t *testing.T, current programs, before map[string]s
 // returns the path of the lost file within the data directory.
 func (s *stores) writeOutage(t *testing.T, rows map[string]string) (lost string) {
 	n := s.open(t, s.old, stopped)
-	n.run(t, "set", "cluster.upgrade=manual") // the log repairs a file only in the execution version of its entries
+	n.Run(t, "set", "cluster.upgrade=manual") // the log repairs a file only in the execution version of its entries
 	s.fill(t, n.in(shop), "skipped")
 	rows[shop] = s.rows(t, n.in(shop))
 	id := n.databaseID(t, shop)
 	n.awaitArchive(t)
-	n.stop(t)
+	n.Stop(t)
 
-	copyDir(t, filepath.Join(s.file(stopped), "db"), filepath.Join(n.dir, "db"))
-	file := glob(t, n.dir, "db/databases/*/"+id+"/*/main.sqlite")[0]
+	copyDir(t, filepath.Join(s.file(stopped), "db"), filepath.Join(n.Data, "db"))
+	file := glob(t, n.Data, "db/databases/*/"+id+"/*/main.sqlite")[0]
 	check(t, os.Remove(file))
 	n.start(t).awaitOutage(t)
 	s.fill(t, n, "meanwhile")
 	rows[""] = s.rows(t, n)
 	n.awaitArchive(t)
-	n.stop(t)
-	checkSkipped(t, n.dir, id)
-	s.copy(t, n.dir, s.file(outage))
-	return strings.TrimPrefix(file, n.dir)
+	n.Stop(t)
+	checkSkipped(t, n.Data, id)
+	s.copy(t, n.Data, s.file(outage))
+	return strings.TrimPrefix(file, n.Data)
 }
 
 // awaitOutage waits until the node has found that it cannot repair shop.
 func (n *node) awaitOutage(t *testing.T) {
 	t.Helper()
-	await(t, "the outage", func() error {
-		n.mustRun(t)
-		_, err := n.in(shop).try("sql", "-c", "SELECT * FROM counter")
+	n.Await(t, "the outage", func() error {
+		_, err := n.in(shop).Try("sql", "-c", "SELECT * FROM counter")
 		if err == nil {
 			t.Fatal("the node serves a database without its file")
 		}

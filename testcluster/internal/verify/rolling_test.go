@@ -24,12 +24,12 @@ func TestRollingUpgrade(t *testing.T) {
 			}
 		}
 		for _, n := range slices.Backward(nodes) {
-			n.stop(t)
+			n.Stop(t)
 			awaitWrites(10)
-			n.rsqld = current.rsqld
+			n.Program = current.rsqld
 			n.start(t)
 			awaitWrites(30)
-			n.awaitSuccess(t, "transfer", filepath.Base(n.dir))
+			n.AwaitSuccess(t, "transfer", filepath.Base(n.Data))
 			awaitWrites(30)
 		}
 		for _, n := range nodes {
@@ -37,12 +37,12 @@ func TestRollingUpgrade(t *testing.T) {
 		}
 		for database, writer := range writers {
 			check(t, writer.input.Close())
-			writer.wait(t)
+			check(t, writer.Wait())
 			for _, n := range nodes {
 				n.in(database).checkWrites(t, writer.acknowledged(t))
 			}
 		}
-		first.run(t, "verify")
+		first.Run(t, "verify")
 		if old.Databases {
 			first.checkDatabaseList(t, "default,,0,", "shop,1073741824,1,")
 		}
@@ -57,8 +57,8 @@ func TestRollingUpgrade(t *testing.T) {
 func startWriters(t *testing.T, old programs, nodes []*node) map[string]load {
 	targets := map[string]string{"": dsn(nodes...)}
 	if old.Databases {
-		nodes[0].run(t, "database", "create", shop, "--max-size", "1GB")
-		targets[shop] = userDSN(nodes[0].run(t, "user", "add", "clerk", "--database", shop), nodes...) + concurrent
+		nodes[0].Run(t, "database", "create", shop, "--max-size", "1GB")
+		targets[shop] = userDSN(nodes[0].Run(t, "user", "add", "clerk", "--database", shop), nodes...) + concurrent
 	}
 	writers := map[string]load{}
 	for database, target := range targets {

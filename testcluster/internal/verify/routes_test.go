@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 const (
@@ -132,22 +134,22 @@ func (r request) to(t *testing.T, address string) *http.Request {
 func answers(t *testing.T, old programs, rsqld string, valid []request) (all []map[string]bool) {
 	n := newNode(t, rsqld).start(t, "--set", "changes.keep=1h")
 	// A node answers sessions a moment before it serves HTTP, and prints its address after both.
-	await(t, "the server of HTTP", func() error {
-		if !strings.Contains(n.output(t), "listening on") {
+	launch.Await(t, "the server of HTTP", func() error {
+		if !strings.Contains(n.Log.String(), "listening on") {
 			return errors.New("the node has not printed its address")
 		}
 		return nil
 	})
-	operator, clerk := n.run(t, "user", "add", "operator", "--role", "admin"), ""
+	operator, clerk := n.Run(t, "user", "add", "operator", "--role", "admin"), ""
 	if old.Databases {
-		n.run(t, "database", "create", shop)
-		clerk = n.run(t, "user", "add", "clerk", "--database", shop)
+		n.Run(t, "database", "create", shop)
+		clerk = n.Run(t, "user", "add", "clerk", "--database", shop)
 	}
 	for _, r := range valid {
 		if path, needsID := strings.CutSuffix(r[0], "ID"); needsID {
-			r[0] = path + tokenID.FindString(n.run(t, "user", "tokens", "clerk"))
+			r[0] = path + tokenID.FindString(n.Run(t, "user", "tokens", "clerk"))
 		}
-		sent, token := r.to(t, n.address), operator
+		sent, token := r.to(t, n.Address), operator
 		if r[2] == boundUser {
 			token = clerk
 		} else if r[2] != "" {
@@ -160,7 +162,7 @@ func answers(t *testing.T, old programs, rsqld string, valid []request) (all []m
 }
 
 func answer(t *testing.T, sent *http.Request) map[string]bool {
-	response, err := (&http.Client{Timeout: patience}).Do(sent)
+	response, err := (&http.Client{Timeout: launch.Patience}).Do(sent)
 	check(t, err)
 	kind, _, _ := strings.Cut(response.Header.Get("Content-Type"), ";")
 	properties := map[string]bool{response.Status: true, "the type " + kind: true}

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 	"github.com/rsqld/rsqld/testcluster/internal/release"
 )
 
@@ -25,26 +26,26 @@ func TestStoppedByIndex(t *testing.T) {
 		stopByIndex(t, nodes)
 
 		recovered := first.sibling(t, "recovered")
-		recovered.rsqld, recovered.archive = current.rsqld, nil
-		check(t, os.Remove(filepath.Join(first.dir, "rsqld.sock")))
-		check(t, os.CopyFS(recovered.dir, os.DirFS(first.dir)))
-		_, err := try(scratch, current.rsqld, "recover", "--yes", recovered.dir)
+		recovered.Program, recovered.archive = current.rsqld, nil
+		check(t, os.Remove(filepath.Join(first.Data, "rsqld.sock")))
+		check(t, os.CopyFS(recovered.Data, os.DirFS(first.Data)))
+		_, err := try(scratch, current.rsqld, "recover", "--yes", recovered.Data)
 		check(t, err)
 		recovered.start(t).awaitUpgrade(t).checkRepair(t)
-		recovered.stop(t)
+		recovered.Stop(t)
 
 		first.archive.restore(t, current.rsqld).checkRepaired(t)
 
 		for _, n := range nodes {
-			n.rsqld = current.rsqld
+			n.Program = current.rsqld
 			n.launch(t)
 		}
 		for _, n := range nodes {
-			n.awaitSuccess(t, "health", "--ready")
+			n.AwaitSuccess(t, "health", "--ready")
 			n.awaitUpgrade(t)
 		}
 		first.checkRepair(t)
-		first.run(t, "verify")
+		first.Run(t, "verify")
 		first.verifyArchive(t)
 	})
 }
@@ -52,16 +53,16 @@ func TestStoppedByIndex(t *testing.T) {
 // stopByIndex commits an entry that no node can apply, and ends their processes.
 func stopByIndex(t *testing.T, nodes []*node) {
 	first := nodes[0]
-	first.run(t, "database", "create", shop)
+	first.Run(t, "database", "create", shop)
 	for _, statement := range []string{
 		`CREATE TABLE "users"("id" INTEGER PRIMARY KEY, "name"); INSERT INTO "users" VALUES (1, 'first')`,
 		`CREATE INDEX "users_email" ON "users"("email")`,
 		`ALTER TABLE "users" ADD COLUMN "email"`,
 		`INSERT INTO "users" VALUES (2, 'second', 'b')`,
 	} {
-		first.in(shop).run(t, "sql", "-c", statement)
+		first.in(shop).Run(t, "sql", "-c", statement)
 	}
-	first.run(t, "sql", "-c", "CREATE TABLE other AS SELECT 'kept' AS v")
+	first.Run(t, "sql", "-c", "CREATE TABLE other AS SELECT 'kept' AS v")
 	first.awaitArchive(t)
 	stopBy(t, nodes, shop, "applying paused", "sql", "-c", failingUpdate)
 }
@@ -70,22 +71,22 @@ func stopByIndex(t *testing.T, nodes []*node) {
 func stopBy(t *testing.T, nodes []*node, database, logged string, command ...string) {
 	first := nodes[0]
 	client := first.spawnClient(t, database, command)
-	await(t, "the stop", func() error { // the followers may never learn that the entry is committed
-		if !strings.Contains(first.output(t), logged) {
-			return errors.New("the leader applies entries, and the client has printed: " + client.output(t))
+	launch.Await(t, "the stop", func() error { // the followers may never learn that the entry is committed
+		if !strings.Contains(first.Log.String(), logged) {
+			return errors.New("the leader applies entries, and the client has printed: " + client.Log.String())
 		}
 		return nil
 	})
-	client.kill(t)
+	client.Kill()
 	for _, n := range nodes {
-		n.kill(t)
+		n.Kill()
 	}
 }
 
 // spawnClient starts a client command that may never end.
-func (n *node) spawnClient(t *testing.T, database string, command []string) *process {
-	flags := []string{"--addr", n.address, "--cred", n.credential, "--database", database}
-	return spawn(t, scratch, nil, n.rsqld, slices.Concat(command, flags)...)
+func (n *node) spawnClient(t *testing.T, database string, command []string) *launch.Process {
+	flags := []string{"--addr", n.Address, "--cred", n.Credential, "--database", database}
+	return launch.Spawn(t, n.Command(slices.Concat(command, flags)...))
 }
 
 const failingUpdate = `UPDATE "users" SET "email" = 'a' WHERE "id" = 1`
@@ -94,7 +95,7 @@ const failingUpdate = `UPDATE "users" SET "email" = 'a' WHERE "id" = 1`
 func (n *node) checkRepair(t *testing.T) {
 	t.Helper()
 	n.in(shop).refuses(t, "REINDEX", "sql", "-c", failingUpdate)
-	n.in(shop).run(t, "sql", "-c", "REINDEX")
+	n.in(shop).Run(t, "sql", "-c", "REINDEX")
 	n.checkRepaired(t)
 }
 
@@ -103,7 +104,7 @@ func (n *node) checkRepaired(t *testing.T) {
 	t.Helper()
 	n.expect(t, "SELECT v FROM other", "kept")
 	n = n.in(shop)
-	n.run(t, "sql", "-c", failingUpdate)
+	n.Run(t, "sql", "-c", failingUpdate)
 	n.expect(t, "SELECT name, email FROM users ORDER BY id", "first,a\nsecond,b")
 	n.expect(t, "PRAGMA integrity_check", "ok")
 }
@@ -157,7 +158,7 @@ func TestStoppedByRequest(t *testing.T) {
 				nodes := startCluster(t, newNode(t, old.rsqld))
 				request.stop(t, nodes)
 				for _, n := range nodes {
-					n.rsqld = current.rsqld
+					n.Program = current.rsqld
 					n.launch(t)
 				}
 				request.checkContinued(t, nodes)
@@ -169,13 +170,13 @@ func TestStoppedByRequest(t *testing.T) {
 // stop writes a row to each database, and sends the request.
 func (r stoppingRequest) stop(t *testing.T, nodes []*node) {
 	first := nodes[0]
-	first.run(t, "database", "create", shop)
-	first.run(t, "set", "sql.max_value_bytes=2097152")
+	first.Run(t, "database", "create", shop)
+	first.Run(t, "set", "sql.max_value_bytes=2097152")
 	if r.schema != "" {
-		first.in(r.database).run(t, "restore", "--yes", plainFile(t, r.schema))
+		first.in(r.database).Run(t, "restore", "--yes", plainFile(t, r.schema))
 	}
 	for _, n := range []*node{first, first.in(shop)} {
-		n.run(t, "sql", "-c", "CREATE TABLE kept AS SELECT 'before' AS v")
+		n.Run(t, "sql", "-c", "CREATE TABLE kept AS SELECT 'before' AS v")
 	}
 	command := []string{"sql", "-c", r.sql}
 	if r.restored != "" {
@@ -186,32 +187,32 @@ func (r stoppingRequest) stop(t *testing.T, nodes []*node) {
 		return
 	}
 	client := first.spawnClient(t, r.database, command)
-	await(t, "the loss of the database", func() error {
-		_, err := first.in(r.database).try("sql", "-c", "SELECT v FROM kept")
+	launch.Await(t, "the loss of the database", func() error {
+		_, err := first.in(r.database).Try("sql", "-c", "SELECT v FROM kept")
 		if err == nil || !strings.Contains(err.Error(), "no node has an intact copy") {
 			return fmt.Errorf("the error of a read is %v", err)
 		}
 		return nil
 	})
-	client.kill(t)
-	first.run(t, "sql", "-c", "UPDATE kept SET v = v")
+	client.Kill()
+	first.Run(t, "sql", "-c", "UPDATE kept SET v = v")
 	for _, n := range slices.Backward(nodes) {
-		n.stop(t) // it stores that it has skipped the entry
+		n.Stop(t) // it stores that it has skipped the entry
 	}
 }
 
 // checkContinued checks that all nodes have the acknowledged rows, and that both databases accept writes.
 func (r stoppingRequest) checkContinued(t *testing.T, nodes []*node) {
 	for _, n := range nodes {
-		n.awaitSuccess(t, "health", "--ready")
-		n.awaitUpgrade(t).in(r.database).awaitSuccess(t, "sql", "-c", "SELECT v FROM kept")
+		n.AwaitSuccess(t, "health", "--ready")
+		n.awaitUpgrade(t).in(r.database).AwaitSuccess(t, "sql", "-c", "SELECT v FROM kept")
 	}
 	for _, database := range []string{"default", shop} {
-		nodes[1].in(database).run(t, "sql", "-c", "INSERT INTO kept VALUES ('after')")
+		nodes[1].in(database).Run(t, "sql", "-c", "INSERT INTO kept VALUES ('after')")
 		nodes[2].in(database).expect(t, "SELECT v FROM kept", "before\nafter")
 	}
 	nodes[0].in(r.database).expect(t, r.query, r.want)
-	nodes[0].run(t, "verify")
+	nodes[0].Run(t, "verify")
 }
 
 // plainFile returns a file that SQLite has created with sql.

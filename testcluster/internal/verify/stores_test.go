@@ -53,7 +53,7 @@ func writeStores(t *testing.T, old programs) *stores {
 	return s
 }
 
-func (s *stores) file(name string) string { return s.node.beside(name) }
+func (s *stores) file(name string) string { return s.node.Beside(name) }
 
 func (s *stores) keep(t *testing.T, name, secret string) {
 	t.Helper()
@@ -64,10 +64,10 @@ func (s *stores) keep(t *testing.T, name, secret string) {
 func (s *stores) fill(t *testing.T, n *node, round string) {
 	t.Helper()
 	target := dsn(n)
-	if n.database != "" {
+	if n.Database != "" {
 		target += concurrent
 	}
-	s.old.use(t, "fill", target, round+n.database)
+	s.old.use(t, "fill", target, round+n.Database)
 	if s.old.Execution >= 3 {
 		n.writeVersion3(t)
 	}
@@ -85,21 +85,21 @@ func (s *stores) fill(t *testing.T, n *node, round string) {
 func (s *stores) writeStopped(t *testing.T) {
 	n := s.start(t, s.old, "--set", "sql.recursive_triggers=on")
 	s.awaitArchive(t, n) // its snapshot comes first, so that all rows are in the archived log
-	n.run(t, "set", "sql.max_rows=123456", "cluster.replace_after=7m")
+	n.Run(t, "set", "sql.max_rows=123456", "cluster.replace_after=7m")
 	if s.old.Execution >= 3 {
-		n.run(t, "set", "sql.max_result_bytes="+maxResultBytes)
+		n.Run(t, "set", "sql.max_result_bytes="+maxResultBytes)
 	}
 	if s.old.Databases {
 		s.createDatabases(t, n)
 	}
 	if s.old.Execution >= 4 {
-		n.run(t, append([]string{"set"}, version4Settings...)...)
+		n.Run(t, append([]string{"set"}, version4Settings...)...)
 	}
 	if s.old.Execution >= 6 {
-		n.run(t, "set", version6Setting+"=on")
+		n.Run(t, "set", version6Setting+"=on")
 	}
 	if s.feed {
-		n.run(t, "set", "changes.keep=24h")
+		n.Run(t, "set", "changes.keep=24h")
 		s.firstChange = strconv.Itoa(applied(t, n) + 1)
 	}
 	for _, name := range s.databases(t, n) {
@@ -112,38 +112,38 @@ func (s *stores) writeStopped(t *testing.T) {
 	if s.old.Databases {
 		s.dropDatabase(t, n)
 	}
-	s.keep(t, "learner.token", n.run(t, "token", "--learner"))
+	s.keep(t, "learner.token", n.Run(t, "token", "--learner"))
 	if s.users {
 		for _, name := range []string{"reader", "revoked"} {
-			s.keep(t, name+".token", n.run(t, "user", "add", name, "--role", "read", "--ttl", "30d"))
+			s.keep(t, name+".token", n.Run(t, "user", "add", name, "--role", "read", "--ttl", "30d"))
 		}
-		n.run(t, "user", "revoke", "revoked")
-		n.run(t, "user", "add", "certified", "-o", s.file("certified.pem"))
+		n.Run(t, "user", "revoke", "revoked")
+		n.Run(t, "user", "add", "certified", "-o", s.file("certified.pem"))
 	}
 	for _, name := range s.lasting() {
-		n.in(name).run(t, "backup", s.file(name+"backup"))
-		n.in(name).run(t, "dump", s.file(name+"dump"))
+		n.in(name).Run(t, "backup", s.file(name+"backup"))
+		n.in(name).Run(t, "dump", s.file(name+"dump"))
 	}
 	if s.old.BackupAll {
-		n.run(t, "backup", "--all", s.file(backupOfAll))
+		n.Run(t, "backup", "--all", s.file(backupOfAll))
 	}
 	s.awaitArchive(t, n)
-	n.stop(t)
-	s.copy(t, n.dir, s.file(stopped))
+	n.Stop(t)
+	s.copy(t, n.Data, s.file(stopped))
 }
 
 func (s *stores) writeKilled(t *testing.T) {
 	n := s.start(t, s.old)
 	for _, name := range s.lasting() {
 		s.fill(t, n.in(name), "replaced")
-		n.in(name).run(t, "restore", s.file(name+"backup"), "--yes")
+		n.in(name).Run(t, "restore", s.file(name+"backup"), "--yes")
 		s.fill(t, n.in(name), "second")
 	}
 	if s.old.Execution >= 5 {
 		n.in(shop).writeLong(t)
 	}
 	if s.users {
-		n.run(t, "user", "add", "late", "--role", "admin")
+		n.Run(t, "user", "add", "late", "--role", "admin")
 	}
 	writers := map[string]load{"": startLoad(t, s.old, dsn(n))}
 	if s.old.Databases {
@@ -153,26 +153,26 @@ func (s *stores) writeKilled(t *testing.T) {
 	for _, writer := range writers {
 		writer.awaitWrites(t, 100)
 	}
-	n.kill(t)
+	n.Kill()
 	s.acknowledged = map[string][]string{}
 	for name, writer := range writers {
-		writer.kill(t)
+		writer.Kill()
 		s.acknowledged[name] = writer.acknowledged(t)
 	}
-	s.copy(t, n.dir, s.file(killed))
+	s.copy(t, n.Data, s.file(killed))
 }
 
 func (s *stores) start(t *testing.T, p programs, flags ...string) *node {
 	t.Helper()
 	n := s.node
-	n.rsqld = p.rsqld
+	n.Program = p.rsqld
 	return n.start(t, flags...)
 }
 
 // open starts a copy of a state.
 func (s *stores) open(t *testing.T, p programs, state string) *node {
 	t.Helper()
-	s.copy(t, s.file(state), s.node.dir)
+	s.copy(t, s.file(state), s.node.Data)
 	return s.start(t, p)
 }
 

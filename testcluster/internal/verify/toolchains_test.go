@@ -74,10 +74,10 @@ type matching struct {
 
 func startMatching(t *testing.T, rsqld, want string) *matching {
 	first := newNode(t, rsqld)
-	first.archive = &archive{dir: first.dir + ".archive"}
+	first.archive = &archive{dir: first.Data + ".archive"}
 	c := &matching{nodes: startCluster(t, first), want: want}
 	first.awaitArchive(t) // its snapshot comes first, so that a restore executes all writes
-	first.run(t, "sql", "-c", "CREATE TABLE matches(digits TEXT)")
+	first.Run(t, "sql", "-c", "CREATE TABLE matches(digits TEXT)")
 	c.write(t)
 	return c
 }
@@ -86,7 +86,7 @@ func startMatching(t *testing.T, rsqld, want string) *matching {
 func (c *matching) write(t *testing.T) {
 	t.Helper()
 	for _, n := range c.nodes {
-		n.run(t, "sql", "-c", insertMatches+"; BEGIN; "+insertMatches+"; COMMIT")
+		n.Run(t, "sql", "-c", insertMatches+"; BEGIN; "+insertMatches+"; COMMIT")
 		c.writes += 2
 	}
 	for _, n := range c.nodes {
@@ -97,8 +97,8 @@ func (c *matching) write(t *testing.T) {
 // check checks the rows that a node has computed.
 func (c *matching) check(t *testing.T, n *node) {
 	t.Helper()
-	got := n.run(t, "sql", "--level", "linearizable", "-c", "SELECT digits, count(*) AS n FROM matches GROUP BY 1")
-	sameLines(t, "matches of "+n.rsqld, got, fmt.Sprintf("digits,n\n%s,%d\n", c.want, c.writes))
+	got := n.Run(t, "sql", "--level", "linearizable", "-c", "SELECT digits, count(*) AS n FROM matches GROUP BY 1")
+	sameLines(t, "matches of "+n.Program, got, fmt.Sprintf("digits,n\n%s,%d\n", c.want, c.writes))
 }
 
 // checkStores lets each program restore the archive, and continue the data directories after all nodes were killed.
@@ -106,16 +106,16 @@ func (c *matching) check(t *testing.T, n *node) {
 func (c *matching) checkStores(t *testing.T, builds ...string) {
 	first := c.nodes[0]
 	first.awaitArchive(t)
-	former, writes, saved := first.rsqld, c.writes, filepath.Join(t.TempDir(), "saved")
+	former, writes, saved := first.Program, c.writes, filepath.Join(t.TempDir(), "saved")
 	c.kill(t)
-	copyDir(t, first.beside("."), saved)
+	copyDir(t, first.Beside("."), saved)
 	for _, program := range builds {
 		c.check(t, first.archive.restore(t, program))
 		c.start(t, program)
 		c.awaitUpgrade(t)
 		c.write(t)
 		c.kill(t)
-		copyDir(t, saved, first.beside("."))
+		copyDir(t, saved, first.Beside("."))
 		c.writes = writes
 	}
 	c.start(t, former)
@@ -123,17 +123,17 @@ func (c *matching) checkStores(t *testing.T, builds ...string) {
 
 func (c *matching) kill(t *testing.T) {
 	for _, n := range c.nodes {
-		n.kill(t)
+		n.Kill()
 	}
 }
 
 func (c *matching) start(t *testing.T, rsqld string) {
 	for _, n := range c.nodes {
-		n.rsqld = rsqld
+		n.Program = rsqld
 		n.launch(t)
 	}
 	for _, n := range c.nodes {
-		n.awaitSuccess(t, "health", "--ready")
+		n.AwaitSuccess(t, "health", "--ready")
 	}
 }
 
@@ -146,17 +146,17 @@ func (c *matching) awaitUpgrade(t *testing.T) {
 // roll gives the nodes their programs one by one. The cluster writes while each of them follows, and while it leads.
 func (c *matching) roll(t *testing.T, builds ...string) {
 	for i, n := range slices.Backward(c.nodes) {
-		n.stop(t)
-		n.rsqld = builds[i]
+		n.Stop(t)
+		n.Program = builds[i]
 		n.start(t)
 		if i == 0 {
 			c.awaitUpgrade(t)
 		}
 		c.write(t)
-		n.awaitSuccess(t, "transfer", filepath.Base(n.dir))
+		n.AwaitSuccess(t, "transfer", filepath.Base(n.Data))
 		c.write(t)
 	}
-	c.nodes[0].run(t, "verify")
+	c.nodes[0].Run(t, "verify")
 	c.nodes[0].verifyArchive(t)
 }
 
@@ -164,6 +164,6 @@ func (c *matching) roll(t *testing.T, builds ...string) {
 func (c *matching) checkJoin(t *testing.T, rsqld string) {
 	first := c.nodes[0]
 	learner := first.sibling(t, filepath.Base(rsqld))
-	learner.rsqld = rsqld
-	c.check(t, learner.join(t, first, filepath.Join(first.dir, "join-token"), "--learner"))
+	learner.Program = rsqld
+	c.check(t, learner.join(t, first, filepath.Join(first.Data, "join-token"), "--learner"))
 }

@@ -17,18 +17,18 @@ func (s *stores) checkVerdict(t *testing.T, current programs) {
 	n := s.open(t, s.old.withFault(t), stopped)
 	for _, name := range s.lasting() {
 		n.in(name).refuses(t, "the nodes cannot execute", "sql", "-c", "INSERT INTO switched VALUES ('verdict', 'doomed')")
-		n.in(name).awaitSuccess(t, "sql", "-c", query)
-		n.in(name).run(t, "sql", "-c", "INSERT INTO switched VALUES ('verdict', 'later')")
+		n.in(name).AwaitSuccess(t, "sql", "-c", query)
+		n.in(name).Run(t, "sql", "-c", "INSERT INTO switched VALUES ('verdict', 'later')")
 	}
 	n.awaitArchive(t)
-	n.kill(t)
-	s.copy(t, n.dir, s.file(state))
+	n.Kill()
+	s.copy(t, n.Data, s.file(state))
 	checkRows := func(n *node) {
 		t.Helper()
 		for _, name := range s.lasting() {
 			n.awaitUpgrade(t).in(name).expect(t, query, "later")
 		}
-		n.kill(t)
+		n.Kill()
 	}
 	checkRows(s.open(t, current, state))
 
