@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,6 +25,10 @@ type Command struct {
 
 // synopsis returns the name of the command with its arguments.
 func (c Command) synopsis() string { return strings.TrimSpace(c.Name + " " + c.Usage) }
+
+func (c Command) takesPath() bool {
+	return strings.Contains(c.Usage, "FILE") || strings.Contains(c.Usage, "DIRECTORY")
+}
 
 // restOfLine as the maximum number of arguments means that the rest of the line is one argument, with its quotes.
 const restOfLine = -2
@@ -124,7 +129,7 @@ func (s *Shell) parse(line string) (command Command, args []string, err error) {
 		return command, nil, err
 	}
 	if command.Max != restOfLine {
-		args, err = splitWords(rest)
+		args, err = splitWords(rest, runtime.GOOS == "windows" && command.takesPath())
 	} else if rest != "" {
 		args = []string{rest}
 	}
@@ -163,61 +168,6 @@ func (s *Shell) command(name string) (Command, error) {
 		return Command{}, fmt.Errorf("unknown command \"%s\"; did you mean %s?", name, near)
 	}
 	return Command{}, fmt.Errorf("unknown command \"%s\"; .help lists the commands", name)
-}
-
-// splitWords splits a command line at spaces and tabs. Text between ' is literal. Between " a backslash escapes \ " n t
-// r. A word that begins with | is a command of the operating system, which extends to the end of the line.
-func splitWords(line string) ([]string, error) {
-	var words []string
-	for rest := strings.TrimLeft(line, " \t"); rest != ""; rest = strings.TrimLeft(rest, " \t\r\n") {
-		var word string
-		switch rest[0] {
-		case '|':
-			word, rest = strings.TrimSpace(rest), ""
-		case '\'':
-			end := strings.IndexByte(rest[1:], '\'')
-			if end < 0 {
-				return nil, fmt.Errorf("a quoted argument has no end: %s", rest)
-			}
-			word, rest = rest[1:end+1], rest[end+2:]
-		case '"':
-			var ok bool
-			if word, rest, ok = unescape(rest[1:]); !ok {
-				return nil, fmt.Errorf("a quoted argument has no end: %s", line)
-			}
-		default:
-			end := strings.IndexAny(rest, " \t\r\n")
-			if end < 0 {
-				end = len(rest)
-			}
-			word, rest = rest[:end], rest[end:]
-		}
-		words = append(words, word)
-	}
-	return words, nil
-}
-
-var escapes = map[byte]byte{'n': '\n', 't': '\t', 'r': '\r'}
-
-// unescape parses text up to the closing quotation mark. It returns the word and the text after the mark.
-func unescape(text string) (word, rest string, ok bool) {
-	var b strings.Builder
-	for i := 0; i < len(text); i++ {
-		switch {
-		case text[i] == '"':
-			return b.String(), text[i+1:], true
-		case text[i] == '\\' && i+1 < len(text):
-			i++
-			if escaped, known := escapes[text[i]]; known {
-				b.WriteByte(escaped)
-			} else {
-				b.WriteByte(text[i])
-			}
-		default:
-			b.WriteByte(text[i])
-		}
-	}
-	return "", "", false
 }
 
 // oneOf returns an error if word is not in known. The error suggests the most similar word.

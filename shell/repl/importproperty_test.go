@@ -29,7 +29,7 @@ type attempt struct {
 func (p trip) source() io.Reader { return strings.NewReader(p.text) }
 
 func (p trip) try(t *testing.T, flags string) (a attempt) {
-	args, err := splitWords(flags + " " + p.name + " t")
+	args, err := splitWords(flags+" "+p.name+" t", false)
 	if err != nil {
 		t.Fatal(err)
 	}
