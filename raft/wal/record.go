@@ -59,7 +59,8 @@ func placed(seed uint32, offset int64) uint32 { return seed ^ uint32(offset)*0x9
 
 func (s *segment) placed(offset int64) uint32 { return placed(s.seed, offset) }
 
-func checksum(seed uint32, b []byte) uint32 { return crc32.Update(seed, castagnoli, b) }
+// checksum is a variable so that a test can count its work.
+var checksum = func(seed uint32, b []byte) uint32 { return crc32.Update(seed, castagnoli, b) }
 
 // headerCheck returns the checksum of a record's header. The search for records after damage examines every multiple of
 // 8 bytes. Without a verified length, it would compute a checksum over up to the whole rest of the segment each time.

@@ -89,6 +89,16 @@ func TestSearchIsFast(t *testing.T) {
 	for at := 0; at < len(b); at += 8 {
 		binary.LittleEndian.PutUint32(b[at+4:], 4<<20)
 	}
+	// Each position costs a header, and one in 65,536 passes the header check by chance. The limit is twice that.
+	positions := len(b) / alignment
+	budget, original := 2*(positions*recordHeader+positions>>16*(4<<20)), checksum
+	defer func() { checksum = original }()
+	checksum = func(seed uint32, b []byte) uint32 {
+		if budget -= len(b); budget < 0 {
+			t.Fatal("the search computes checksums over too many bytes")
+		}
+		return original(seed, b)
+	}
 	if _, found := findValidRecord(b, b, seedOf(1), 0, 0); found {
 		t.Error("a record was found")
 	}

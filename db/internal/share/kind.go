@@ -12,24 +12,28 @@ type Kind struct {
 
 // The pools of a node.
 var (
-	Readers = &Kind{"readers", "concurrent reads", "sql.max_readers", func(size int64) (int64, int64) { return 4, size }}
+	Readers = newKind("readers", "concurrent reads", "sql.max_readers", func(size int64) (int64, int64) { return 4, size })
 	// Snapshots are the part of the readers that transactions may keep.
-	Snapshots = &Kind{"snapshots", "readers for read-only transactions", "sql.max_readers",
-		func(size int64) (int64, int64) { return 3, size }}
+	Snapshots = newKind("snapshots", "readers for read-only transactions", "sql.max_readers",
+		func(size int64) (int64, int64) { return 3, size })
 	// Turns have no reserve, which would take the core of the applier. They last milliseconds, so their rotation is the share.
-	Turns            = &Kind{"turns", "turns to compute", "", func(int64) (int64, int64) { return 0, 0 }}
-	Compilations     = &Kind{"compilations", "compilations", "", func(size int64) (int64, int64) { return 1, size }}
-	LongCompilations = &Kind{"long compilations", "compilations of long statements", "", func(int64) (int64, int64) { return 1, 2 }}
-	Trials           = &Kind{"trials", "trials of heavy requests", "", func(int64) (int64, int64) { return 1, 4 }}
-	Writes           = &Kind{"writes", "pending writes of bound users", "", func(size int64) (int64, int64) { return 16, 16 * size }}
-	Feeds            = &Kind{"feeds", "change feeds", "--changes-clients", func(size int64) (int64, int64) { return 4, 16 * size }}
-	Exports          = &Kind{"exports", "backups and dumps", "", func(size int64) (int64, int64) { return 1, size }}
-	Sessions         = &Kind{"sessions", "sessions", "limit sessions", func(size int64) (int64, int64) { return 16, size / 8 }}
-	TemporarySpace   = &Kind{"temporary space", "bytes of temporary files", "--temp-max-bytes",
-		func(size int64) (int64, int64) { return size / 16, size / 4 }}
+	Turns            = newKind("turns", "turns to compute", "", func(int64) (int64, int64) { return 0, 0 })
+	Compilations     = newKind("compilations", "compilations", "", func(size int64) (int64, int64) { return 1, size })
+	LongCompilations = newKind("long compilations", "compilations of long statements", "", func(int64) (int64, int64) { return 1, 2 })
+	Trials           = newKind("trials", "trials of heavy requests", "", func(int64) (int64, int64) { return 1, 4 })
+	Writes           = newKind("writes", "pending writes of bound users", "", func(size int64) (int64, int64) { return 16, 16 * size })
+	Feeds            = newKind("feeds", "change feeds", "--changes-clients", func(size int64) (int64, int64) { return 4, 16 * size })
+	Exports          = newKind("exports", "backups and dumps", "", func(size int64) (int64, int64) { return 1, size })
+	Sessions         = newKind("sessions", "sessions", "limit sessions", func(size int64) (int64, int64) { return 16, size / 8 })
+	TemporarySpace   = newKind("temporary space", "bytes of temporary files", "--temp-max-bytes",
+		func(size int64) (int64, int64) { return size / 16, size / 4 })
 )
 
 // Kinds contains all pools. Tests compare it with the manual, and use up each of them.
-var Kinds = []*Kind{
-	Readers, Snapshots, Turns, Compilations, LongCompilations, Trials, Writes, Feeds, Exports, Sessions, TemporarySpace,
+var Kinds []*Kind
+
+func newKind(name, units, limit string, share func(size int64) (minimum, reserve int64)) *Kind {
+	kind := &Kind{name, units, limit, share}
+	Kinds = append(Kinds, kind)
+	return kind
 }
