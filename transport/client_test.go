@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -127,6 +128,8 @@ func TestNodeDies(t *testing.T) {
 	n.close()
 	if c.dialer != nil { // another goroutine reads a shared connection
 		awaitEnd(t, s.Context())
+	} else if runtime.GOOS != "linux" {
+		t.Skip("only Linux reports the end of an idle connection before its next request")
 	}
 	if err := s.Err(); !errors.Is(err, ErrLost) {
 		t.Errorf("the connection has ended with %v, want ErrLost", err)

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/internal/names"
 )
@@ -46,7 +47,7 @@ func (r *refusalLog) add(remote net.Addr, err error) {
 		r.suppressed++
 		return
 	}
-	var attributes []any
+	attributes := []any{watch.Hidden}
 	if r.suppressed > 0 {
 		attributes = append(attributes, "not_logged_before", r.suppressed)
 	}
@@ -78,7 +79,8 @@ func (e *Endpoint) logPeerFailure(id raft.ID, address net.Addr, err error) {
 		e.counters.refused.Add(1)
 	}
 	if e.rememberFailure(id, kind) {
-		e.log.Log(e.ctx, level, "no connection with a peer", "node", e.self, "peer", id, "address", address, "err", err)
+		e.log.Log(e.ctx, level, "no connection with a peer", watch.Hidden,
+			"node", e.self, "peer", id, "address", address, "err", err)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/internal/sqlconn"
@@ -97,11 +98,12 @@ func (e *Endpoint) serveLink(conn *quic.Conn, peer raft.ID, dialled bool) (up bo
 		shut(conn, codeDuplicate, "the two nodes are already connected")
 		return false, errDuplicate
 	}
-	e.log.Info("connected with a peer", "node", e.self, "peer", peer, "address", conn.RemoteAddr().String())
+	e.log.Info("connected with a peer", watch.Hidden,
+		"node", e.self, "peer", peer, "address", conn.RemoteAddr().String())
 	err = explain(l.run())
 	e.remove(l)
 	if e.ctx.Err() == nil && !errors.Is(err, errDuplicate) {
-		e.log.Info("lost the connection with a peer", "node", e.self, "peer", peer, "err", err)
+		e.log.Info("lost the connection with a peer", watch.Hidden, "node", e.self, "peer", peer, "err", err)
 	}
 	e.losses.add(peer) // messages in flight may be lost
 	return true, err

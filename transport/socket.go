@@ -11,6 +11,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 )
 
@@ -71,7 +72,7 @@ func checkBuffer(conn net.PacketConn, log *slog.Logger) {
 	}
 	if size := bufferSize(udp); size < receiveBuffer {
 		log.Info("the receive buffer of the socket is small, and packets may be lost under load; set "+bufferSysctl,
-			"bytes", size, "wanted", receiveBuffer)
+			watch.Hidden, "bytes", size, "wanted", receiveBuffer)
 	}
 }
 

@@ -98,7 +98,7 @@ func (h *handler) Enabled(ctx context.Context, level slog.Level) bool {
 }
 
 func (h *handler) Handle(ctx context.Context, r slog.Record) error {
-	if r.Level >= slog.LevelInfo && !isHidden(r.Message) {
+	if r.Level >= slog.LevelInfo {
 		noted := record{at: r.Time, level: r.Level, message: r.Message, values: make(map[string]string)}
 		add := func(a slog.Attr) bool {
 			noted.values[a.Key] = a.Value.String()
@@ -108,7 +108,9 @@ func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 			add(a)
 		}
 		r.Attrs(add)
-		h.journal.add(noted)
+		if _, hidden := noted.values[Hidden.Key]; !hidden {
+			h.journal.add(noted)
+		}
 	}
 	if !h.next.Enabled(ctx, r.Level) {
 		return nil

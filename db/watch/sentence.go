@@ -4,25 +4,12 @@ import (
 	"fmt"
 	"log/slog"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 )
 
 // roleChanged is the message that a replica logs when its role, its term or its leader changes.
 const roleChanged = "role changed"
-
-// hidden contains the beginnings of messages that are no events of the cluster. Those of the audit log and about refused connections
-// name users and addresses, which not every user of the console may see.
-var hidden = []string{
-	"done", "refused", "connected with a peer", "lost the connection with a peer", "no connection with a peer", "database created",
-	"could not join yet", "signed a new certificate for a member", "the transfer of a snapshot ended", "a snapshot has arrived",
-	"a session panicked", "a client that holds the write lock", "renewed the administrator's credential", "the receive buffer of the socket",
-}
-
-func isHidden(message string) bool {
-	return slices.ContainsFunc(hidden, func(beginning string) bool { return strings.HasPrefix(message, beginning) })
-}
 
 // sentence returns the kind and the text of the event that a record describes. The text is empty if other events tell the same.
 func (r *record) sentence(name func(id string) string) (kind, text string) {

@@ -17,6 +17,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft/wal"
 	"github.com/rsqld/rsqld/snapshot"
 )
@@ -158,7 +159,7 @@ func (e *Engine) openDefaultFile(h *txn.Hold, found files.Generation, isNew bool
 		if err := found.Commit(wal.OS()); err != nil {
 			return nil, err
 		}
-		e.log.Info("database created", "file", found.File())
+		e.log.Info("database created", watch.Hidden, "file", found.File())
 	}
 	w, err := e.openWriter(found, false)
 	if err != nil {

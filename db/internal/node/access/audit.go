@@ -8,6 +8,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
+	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 )
@@ -26,6 +27,7 @@ func (ch *Checker) Audit(a *Account, remote, database, action, subject string, i
 	if index != 0 {
 		attributes = append(attributes, "index", index)
 	}
+	attributes = append(attributes, watch.Hidden)
 	if why != nil {
 		ch.log.Warn("refused", append(attributes, "err", why)...)
 		return

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/internal/node/task"
+	"github.com/rsqld/rsqld/db/watch"
 )
 
 const (
@@ -32,7 +33,7 @@ func (r Rule) AwaitNew(ctx context.Context, log *slog.Logger) (Place, error) {
 			return place, nil
 		}
 		if waited == 0 {
-			log.Info("could not join yet", "err", err)
+			log.Info("could not join yet", watch.Hidden, "err", err)
 		}
 		if !task.Sleep(ctx, pollInterval) {
 			return Place{}, fmt.Errorf("choosing an address that reaches --join: %w", err)

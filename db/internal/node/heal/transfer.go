@@ -9,6 +9,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/snapshot"
@@ -28,7 +29,8 @@ func (hl *Healer) SendSnapshot(ctx context.Context, to raft.ID, content raft.Sna
 	}
 	began := time.Now()
 	tally, err := hl.endpoint.SendSnapshot(ctx, to, manifest, image.Source())
-	hl.log.Info("the transfer of a snapshot ended", "node", hl.self.Node, "peer", to, "index", manifest.Applied.GetIndex(),
+	hl.log.Info("the transfer of a snapshot ended", watch.Hidden,
+		"node", hl.self.Node, "peer", to, "index", manifest.Applied.GetIndex(),
 		"bytes", manifest.Size, "differing", tally.Content, "wire", tally.Wire, "whole", err == nil, "dur", time.Since(began))
 	if errors.Is(err, transport.ErrSnapshotRefused) && hl.hasShrunkSince(image) {
 		return fmt.Errorf("%w; %w, because the databases have shrunk", err, replica.ErrSnapshotObsolete)
@@ -130,7 +132,8 @@ func (s *sink) Install() error {
 		return err
 	}
 	from := s.Sources()
-	s.healer.log.Info("a snapshot has arrived", "node", s.healer.self.Node, "peer", s.from, "index", s.Meta().Applied.Index,
+	s.healer.log.Info("a snapshot has arrived", watch.Hidden,
+		"node", s.healer.self.Node, "peer", s.from, "index", s.Meta().Applied.Index,
 		"bytes", s.Meta().Size, "kept", from.Kept, "own", from.Own, "received", from.Received)
 	s.healer.noteFailure()
 	s.healer.keeper.sender.Store(uint64(s.from))

@@ -19,6 +19,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/node/address"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/task"
+	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/client"
@@ -210,7 +211,7 @@ func (j *Joiner) requestJoin(
 		failed = err
 		if err.Error() != logged[target] {
 			logged[target] = err.Error()
-			j.log.Info("could not join yet", "through", target, "err", err)
+			j.log.Info("could not join yet", watch.Hidden, "through", target, "err", err)
 		}
 	}
 	for round := 0; ; round++ {

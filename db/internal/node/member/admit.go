@@ -16,6 +16,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/internal/node/join"
 	"github.com/rsqld/rsqld/db/internal/node/store"
+	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/joinpb"
@@ -61,7 +62,8 @@ func (mg *Manager) ServeJoin(ctx context.Context, request *joinpb.JoinRequest, e
 		answer = &joinpb.JoinAnswer{Error: failed.Error(), Retry: joinAgain(failed)}
 	}
 	if answer.Error != "" && !answer.Retry {
-		mg.log.Info("refused a join", "node", mg.self.Node, "address", fault.ValidText(request.Address, fault.MaxLogged),
+		mg.log.Info("refused a join", watch.Hidden,
+			"node", mg.self.Node, "address", fault.ValidText(request.Address, fault.MaxLogged),
 			"name", fault.ValidText(request.Name, fault.MaxLogged), "err", answer.Error)
 	}
 	return answer

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -54,7 +55,7 @@ func (p *probe) check(stream *transport.Conn) {
 	case !known:
 		return
 	case late > clientSilence:
-		s.server.log.Info("a client that holds the write lock does not answer",
+		s.server.log.Info("a client that holds the write lock does not answer", watch.Hidden,
 			"node", s.server.self.Node, "session", shownID(s.id), "client", s.describeClient())
 		s.stop(errClientSilent)
 		s.stream.Cancel(silentCode)

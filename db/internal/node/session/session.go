@@ -171,7 +171,8 @@ const panicGrace = time.Second
 
 // panicked ends the session after a panic. Its transaction and locks are released as at any other end.
 func (s *Session) panicked(value any) {
-	s.server.log.Error("a session panicked", "node", s.server.self.Node, "session", shownID(s.id), "client", s.describeClient(), "panic", value, "stack", string(debug.Stack()))
+	s.server.log.Error("a session panicked", watch.Hidden,
+		"node", s.server.self.Node, "session", shownID(s.id), "client", s.describeClient(), "panic", value, "stack", string(debug.Stack()))
 	s.stop(errPanicked)
 	time.AfterFunc(panicGrace, func() { s.stream.Cancel(panickedCode) })
 	s.Send(fault.Frame(0, fault.Panicked()))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/transport/identity"
 )
 
@@ -47,7 +48,7 @@ func (kp *Keeper) renewAdminFile(known identity.Authorities) error {
 	if err != nil {
 		return err
 	}
-	kp.log.Info("renewed the administrator's credential", "node", kp.self.Node, "file", path)
+	kp.log.Info("renewed the administrator's credential", watch.Hidden, "node", kp.self.Node, "file", path)
 	return identity.WriteSecret(path, renewed.PEM())
 }
 

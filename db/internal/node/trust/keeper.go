@@ -15,6 +15,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/store"
+	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/transport"
@@ -272,6 +273,6 @@ func (kp *Keeper) RenewFor(request *joinpb.JoinRequest) *joinpb.JoinAnswer {
 	if err != nil {
 		return &joinpb.JoinAnswer{Error: fmt.Sprintf("signing the certificate: %v", err)}
 	}
-	kp.log.Info("signed a new certificate for a member", "node", kp.self.Node, "peer", node)
+	kp.log.Info("signed a new certificate for a member", watch.Hidden, "node", kp.self.Node, "peer", node)
 	return &joinpb.JoinAnswer{Node: request.Renew, Cluster: kp.clusterID[:], Certificate: certificate, Ca: known.DER()}
 }
