@@ -154,7 +154,8 @@ func (c *Cluster) found() {
 	for _, n := range c.nodes {
 		c.Eventually("voters", func() bool {
 			s := n.db.Status().Raft
-			return len(s.Configuration.Voters) == voters && s.Leader != 0
+			// A joint configuration still needs a majority of the former voters.
+			return len(s.Configuration.Voters) == voters && len(s.Configuration.Outgoing) == 0 && s.Leader != 0
 		})
 		c.must(n.db.AwaitStart(c.Context()))
 	}

@@ -113,7 +113,9 @@ func (n *Node) Open() error {
 		(*n.change)(&config)
 	}
 	n.learner = config.Learner
-	node, err := db.Open(c.Context(), config)
+	ctx, cancel := context.WithTimeout(c.Context(), 5*patience) // a node would try to join for ever
+	defer cancel()
+	node, err := db.Open(ctx, config)
 	if err != nil {
 		return fmt.Errorf("starting %v: %w", n, errors.Join(err, n.files.forget()))
 	}
