@@ -76,11 +76,16 @@ func (l *Library) Fingerprint() [32]byte { return l.FingerprintWith(ucd.Unicode1
 
 // FingerprintWith returns the fingerprint for connections whose Options.Unicode is edition.
 func (l *Library) FingerprintWith(edition ucd.Edition) [32]byte {
+	if known, ok := l.fingerprints.Load(edition); ok {
+		return known.([32]byte)
+	}
 	results, err := l.samples()
 	if err != nil {
 		panic(err)
 	}
-	return sha256.Sum256(append([]byte(l.Revision+edition.Version()), results...))
+	sum := sha256.Sum256(append([]byte(l.Revision+edition.Version()), results...))
+	l.fingerprints.Store(edition, sum)
+	return sum
 }
 
 // computeSamples returns the results of the fingerprintQueries.

@@ -23,6 +23,8 @@ type Library struct {
 	start func() error
 	// samples computes the results that Fingerprint hashes, once.
 	samples func() ([]byte, error)
+	// fingerprints maps a ucd.Edition to its fingerprint. Each status asks for them, and the samples are large.
+	fingerprints sync.Map
 	// selfTest computes the result of SelfTest once.
 	selfTest func() error
 	// visible returns the definitions for PrepareVisible.
