@@ -15,6 +15,11 @@ jobs:
   search:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        area: [engine, raft, archive, imports, sessions, clients, drills, releases, platforms, race, sweeps, mutants,
+          fuzz, soak, suites, python, packages]
     steps:
       - uses: actions/checkout@v5
         with:
@@ -26,9 +31,9 @@ jobs:
           cache-dependency-path: "**/go.sum"
       - name: Allow user namespaces, for the tests of full disks
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      - uses: mamba-org/setup-micromamba@v2 # .ci/install takes Kubernetes from conda-forge
-      - run: sudo .ci/install proxies debian
-      - run: .ci/search
+      - uses: mamba-org/setup-micromamba@v2 # .ci/install takes Kubernetes and goreleaser from conda-forge
+      - run: sudo .ci/install clients drills proxies debian qemu # the image has buildah and rpm
+      - run: .ci/search ${{ matrix.area }}
         env:
           SEED: ${{ inputs.seed }}
           SUDO: sudo

@@ -22,7 +22,7 @@ const (
 	// debian is an archive of a new root of Debian with systemd, which is kept for the next test. It is not a
 	// directory, because `make release` hashes all files of the clone.
 	debian = "../../bin/debian-" + suite + ".tar"
-	// releasedPackage is built by the Makefile.
+	// releasedPackage is built by `make debian`.
 	releasedPackage = "../../bin/rsqld_0.5.0.deb"
 )
 

@@ -24,7 +24,7 @@ func help(args []string) error {
 			text = append(text, part)
 		} else if text != nil {
 			target, _, _ := strings.Cut(line, ":")
-			fmt.Printf("  make %-16s %s", target, strings.Join(text, strings.Repeat(" ", 24)))
+			fmt.Printf("  make %-8s %s", target, strings.Join(text, strings.Repeat(" ", 16)))
 			text = nil
 		}
 	}

@@ -56,6 +56,11 @@ func launch(args []string) error {
 	if l.entries > 0 {
 		return l.applyLogs(program)
 	}
+	if runtime.GOOS == "windows" { // it cannot replace the program of a process
+		c := command(".", program[0], program[1:]...)
+		c.Stdout = os.Stdout
+		return c.Run()
+	}
 	// Without a process in between, the signals with which go test ends a hung program reach it.
 	return syscall.Exec(program[0], program, os.Environ())
 }

@@ -8,18 +8,20 @@ import (
 )
 
 var jobs = map[string]func(args []string) error{
-	"test":   test,
-	"launch": launch,
-	"fmt":    checkFormat,
-	"vet":    vet,
-	"tidy":   tidy,
-	"need":   need,
-	"help":   help,
+	"test":    test,
+	"launch":  launch,
+	"cat":     cat,
+	"notices": notices,
+	"fmt":     checkFormat,
+	"vet":     vet,
+	"tidy":    tidy,
+	"need":    need,
+	"help":    help,
 }
 
 func main() {
 	if len(os.Args) < 2 || jobs[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: run test|fmt|vet|tidy|need|help [ARGUMENT]...")
+		fmt.Fprintln(os.Stderr, "usage: run test|fmt|vet|tidy|need|notices|help [ARGUMENT]...")
 		os.Exit(2)
 	}
 	if err := jobs[os.Args[1]](os.Args[2:]); err != nil {

@@ -91,7 +91,7 @@ func TestNeed(t *testing.T) {
 func TestHelp(t *testing.T) {
 	c := newCheckout(t, map[string]string{"Makefile": "##@ All\n# why\nhidden:\n## One\n## two\nshown: hidden\n\tx\n"})
 	c.equal(c.expect(c.runner(nil, "help", "Makefile"), ""), `All
-  make shown            One
-                        two
+  make shown    One
+                two
 `)
 }

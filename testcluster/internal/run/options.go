@@ -26,7 +26,7 @@ func parseOptions(args []string, packages, name string) (*options, error) {
 	own.StringVar(&o.target, "target", "", "the target of the Makefile")
 	own.StringVar(&o.printer, "gotestsum", "gotestsum", "the command that starts gotestsum")
 	own.StringVar(&o.dir, "module", ".", "the directory of the module")
-	own.StringVar(&o.kind, "pick", "", "only the tests of a kind: long, seeded or fast")
+	own.StringVar(&o.kind, "pick", "", "only the tests of a kind: long, skipped, seeded or fast")
 	own.StringVar(&o.with, "with", "", "only the packages in whose tests a line matches this expression")
 	own.StringVar(&o.except, "except", "", "without the packages that match these patterns")
 	own.StringVar(&o.keep, "keep", "", "a directory that keeps the test programs, so that they are not linked again")
@@ -62,6 +62,8 @@ func parseOptions(args []string, packages, name string) (*options, error) {
 	}
 	return o, nil
 }
+
+func (o *options) isVerbose() bool { return slices.Contains(o.flags, "-v") }
 
 // tags returns the build tags.
 func (o *options) tags() string {

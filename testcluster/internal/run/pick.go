@@ -9,8 +9,9 @@ import (
 
 // marks has an expression for each kind that only some packages have. It matches a test file of those packages.
 var marks = map[string]string{
-	"long":   `testing\.Short`,
-	"seeded": `flag\.\w+\("seed"`,
+	"long":    `testing\.Short`,
+	"skipped": `\blong\(t\)`,
+	"seeded":  `flag\.\w+\("seed"`,
 }
 
 // flagFor returns the flag that selects the tests of a kind in the package in dir.
@@ -18,6 +19,9 @@ func flagFor(kind, dir string) (string, error) {
 	switch kind {
 	case "long":
 		names, err := testsReaching(dir, isShort)
+		return "-test.run=" + exactly(names), err
+	case "skipped":
+		names, err := testsReaching(dir, isLong)
 		return "-test.run=" + exactly(names), err
 	case "seeded":
 		names, err := testsReaching(dir, isSeedFlag)
@@ -31,7 +35,7 @@ func flagFor(kind, dir string) (string, error) {
 		}
 		return "-test.skip=" + exactly(names), nil
 	}
-	return "", fmt.Errorf("unknown kind %q: use long, seeded or fast", kind)
+	return "", fmt.Errorf("unknown kind %q: use long, skipped, seeded or fast", kind)
 }
 
 func exactly(names []string) string { return "^(" + strings.Join(names, "|") + ")$" }

@@ -28,7 +28,7 @@ func TestKinds(t *testing.T) {
 		func sized[T any](a T) T { short(); return a }
 		func (sweep) run() { short() }
 		func (example) run() {}
-		func TestDirect(t *testing.T) { testing.Short() }
+		func TestDirect(t *testing.T) { testing.Short(); long(t) }
 		func TestGeneric(t *testing.T) { t.Run("", func(*testing.T) { sized(*seed) }) }
 		func TestImported(t *testing.T) { slices.Clone([]sweep{{}})[0].run() }
 		func TestInterface(t *testing.T) { interface{ run() }(sweep{}).run() }
@@ -37,9 +37,10 @@ func TestKinds(t *testing.T) {
 		func TestOtherMethod(t *testing.T) { example{}.run() }
 		func TestLocalNames(t *testing.T) { short, seed := 1, *other; t.Log(short, seed) }`)
 	for kind, want := range map[string]string{
-		"long":   "-test.run=^(TestDirect|TestGeneric|TestImported|TestInterface|TestMethod|TestTable)$",
-		"seeded": "-test.run=^(TestGeneric)$",
-		"fast":   "-test.skip=^()$",
+		"long":    "-test.run=^(TestDirect|TestGeneric|TestImported|TestInterface|TestMethod|TestTable)$",
+		"seeded":  "-test.run=^(TestGeneric)$",
+		"skipped": "-test.run=^(TestDirect)$",
+		"fast":    "-test.skip=^()$",
 	} {
 		if got, err := flagFor(kind, dir); got != want || err != nil {
 			t.Errorf("%s: got %s, %v; want %s", kind, got, err, want)

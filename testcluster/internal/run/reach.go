@@ -14,6 +14,8 @@ import (
 
 func isShort(call *ast.CallExpr) bool { return types.ExprString(call.Fun) == "testing.Short" }
 
+func isLong(call *ast.CallExpr) bool { return types.ExprString(call) == "long(t)" }
+
 func isSeedFlag(call *ast.CallExpr) bool {
 	return strings.HasPrefix(types.ExprString(call.Fun), "flag.") &&
 		len(call.Args) > 0 && types.ExprString(call.Args[0]) == `"seed"`

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -17,6 +18,9 @@ const memory = "/dev/shm"
 
 // memoryHasRoom reports whether memory exists and has more than 2 GiB free.
 func memoryHasRoom() bool {
+	if runtime.GOOS != "linux" {
+		return false
+	}
 	table, err := exec.Command("df", "-Pk", memory).Output()
 	_, row, _ := strings.Cut(string(table), "\n")
 	columns := strings.Fields(row)
@@ -27,8 +31,17 @@ func memoryHasRoom() bool {
 	return err == nil && kibibytes > 2<<20
 }
 
+// tempDir returns the directory for temporary files. The default of macOS leaves no room for the path of a socket, and
+// its /tmp is a symbolic link.
+func tempDir() string {
+	if runtime.GOOS == "darwin" && strings.HasPrefix(os.TempDir(), "/var/folders/") {
+		return "/private/tmp"
+	}
+	return os.TempDir()
+}
+
 // makeScratch creates a directory that stands in for TMPDIR. Its name is short, because the path of a node's Unix
-// socket has at most 107 bytes. It has the mode of /tmp, because some tests start programs as another user.
+// socket has at most 103 bytes. It has the mode of /tmp, because some tests start programs as another user.
 func makeScratch(parent string) (string, error) {
 	parent, err := filepath.Abs(parent)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -35,9 +36,13 @@ func checkFormat([]string) error {
 	if err != nil {
 		return err
 	}
-	unformatted, err := command(".", "gofmt", append([]string{"-l"}, files...)...).Output()
-	if err != nil {
-		return fmt.Errorf("gofmt: %w", err)
+	var unformatted []byte
+	for some := range slices.Chunk(files, 300) { // Windows limits a command line to 32 KiB
+		names, err := command(".", "gofmt", append([]string{"-l"}, some...)...).Output()
+		if err != nil {
+			return fmt.Errorf("gofmt: %w", err)
+		}
+		unformatted = append(unformatted, names...)
 	}
 	if len(unformatted) > 0 {
 		return fmt.Errorf("run gofmt -w on these files:\n%s", unformatted)
@@ -62,7 +67,7 @@ var (
 	// note matches what the go command prints beside the findings.
 	note = regexp.MustCompile(`(?m)^(# |go: downloading ).*\n`)
 	// cPointer matches a finding in the package that holds pointers into C memory as uintptr, which vet cannot follow.
-	cPointer = regexp.MustCompile(`(?m)^(.*/)?db/sqlite/\w+\.go:[0-9:]+ possible misuse of unsafe\.Pointer\n`)
+	cPointer = regexp.MustCompile(`(?m)^(.*[/\\])?db[/\\]sqlite[/\\]\w+\.go:[0-9:]+ possible misuse of unsafe\.Pointer\n`)
 )
 
 // vet drops the findings of cPointer, because a second run with other flags would analyse all dependencies again.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -12,7 +13,7 @@ func TestFormat(t *testing.T) {
 	})
 	c.expect(c.runner(nil, "fmt"), "")
 	c.write("db/bin/p.go", untidy)
-	c.expect(c.runner(nil, "fmt"), "db/bin/p.go")
+	c.expect(c.runner(nil, "fmt"), filepath.FromSlash("db/bin/p.go"))
 	c.write("db/bin/p.go", "no Go")
 	c.expect(c.runner(nil, "fmt"), "expected 'package'")
 }
@@ -29,7 +30,8 @@ func TestVetAllowsOnlyPointersOfSQLite(t *testing.T) {
 	c := newCheckout(t, map[string]string{"db/sqlite/p.go": pointer})
 	c.expect(c.runner(nil, "vet", "./..."), "")
 	c.write("raft/p.go", pointer)
-	if output := c.expect(c.runner(nil, "vet", "./..."), "raft/p.go"); strings.Contains(output, "sqlite") {
+	output := c.expect(c.runner(nil, "vet", "./..."), filepath.FromSlash("raft/p.go"))
+	if strings.Contains(output, "sqlite") {
 		t.Errorf("the output has an allowed finding:\n%s", output)
 	}
 	c.expect(c.runner(nil, "vet", "./absent"), "absent")

@@ -29,7 +29,13 @@ func test(args []string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	results := "bin/" + o.target + ".json"
-	failed := o.report(results, func(events io.Writer) error { return o.execute(ctx, runs, events) })
+	failed := o.report(results, func(events io.Writer) error {
+		p := &progress{total: len(packages)}
+		if !o.isVerbose() && !o.fuzz {
+			defer p.show(os.Stderr)()
+		}
+		return o.execute(ctx, runs, io.MultiWriter(events, p))
+	})
 	if ctx.Err() != nil {
 		return errors.Join(context.Cause(ctx), failed)
 	}
@@ -54,12 +60,16 @@ func (o *options) report(results string, produce func(events io.Writer) error) (
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
 	format := "pkgname"
-	if slices.Contains(o.flags, "-v") {
+	if o.isVerbose() {
 		format = "standard-verbose"
 	}
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
 	words := strings.Fields(o.printer + " --format=" + format +
-		" --format-hide-empty-pkg --hide-summary=skipped --raw-command cat")
-	printer := command(".", words[0], words[1:]...)
+		" --format-hide-empty-pkg --hide-summary=skipped --raw-command")
+	printer := command(".", words[0], append(words[1:], self, "cat")...)
 	printer.Stdout = os.Stdout
 	input, err := printer.StdinPipe()
 	if err != nil {
@@ -71,9 +81,15 @@ func (o *options) report(results string, produce func(events io.Writer) error) (
 	return errors.Join(produce(io.MultiWriter(file, input)), input.Close(), printer.Wait())
 }
 
+// cat copies the standard input to the standard output. gotestsum reads events only from a command.
+func cat([]string) error {
+	_, err := io.Copy(os.Stdout, os.Stdin)
+	return err
+}
+
 // execute does all runs, also after one has failed, and removes their temporary files.
 func (o *options) execute(ctx context.Context, runs [][]string, events io.Writer) (err error) {
-	disk, err := makeScratch(os.TempDir())
+	disk, err := makeScratch(tempDir())
 	if err != nil {
 		return err
 	}
@@ -101,11 +117,12 @@ func (o *options) execute(ctx context.Context, runs [][]string, events io.Writer
 		}
 		// The command stays in the process group of make, so Ctrl-C also reaches the tests and their nodes.
 		c := command(o.dir, "go", slices.Concat(common, o.flags, own, o.testFlags)...)
-		c.Env, c.Stdout = append(c.Environ(), "TMPDIR="+disk, "RSQLD_TEST_DISK="+disk), events
+		c.Env, c.Stdout = append(c.Environ(), "TMPDIR="+disk, "TMP="+disk, "RSQLD_TEST_DISK="+disk), events
 		if err := c.Start(); err != nil {
 			return err
 		}
-		// After an interrupt, go test starts no further package. The signal fails only if the command has ended.
+		// After an interrupt, go test starts no further package. The signal fails if the command has ended, and on
+		// Windows, where only the console interrupts.
 		forget := context.AfterFunc(ctx, func() { _ = c.Process.Signal(os.Interrupt) })
 		if failure := c.Wait(); failure != nil {
 			err = fmt.Errorf("go test: %w", failure)

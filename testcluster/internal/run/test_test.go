@@ -34,7 +34,7 @@ func (c checkout) test(variables []string, args ...string) *exec.Cmd {
 func TestPassingRun(t *testing.T) {
 	c := newCheckout(t, map[string]string{"a/p/p_test.go": example, "b/p/p_test.go": example})
 	shown := c.expect(c.test(nil, "--keep=bin/tests", "--memory", "-short", "./..."), "")
-	c.equal(c.read("bin/t.json"), shown)
+	c.equal(c.read("bin/t.json"), regexp.MustCompile(`\[\d+:\d+\] .*\n`).ReplaceAllString(shown, ""))
 	for _, name := range []string{"a/p", "b/p"} {
 		if !strings.Contains(shown, `"pass","Package":"example.com/m/`+name+`","Test":"TestPasses"`) {
 			t.Errorf("%s has not passed:\n%s", name, shown)
