@@ -11,11 +11,13 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
 // Clients use the node's Unix socket if they know its data directory and want its address, and otherwise TCP. Only the
 // user of the process may open the socket. The socket of a process that was killed is replaced.
 func TestUnixSocket(t *testing.T) {
+	machine.NeedsUnix(t, "the mode of a socket")
 	dir, elsewhere := t.TempDir(), filepath.Join(t.TempDir(), "admin.pem")
 	path := filepath.Join(dir, driver.SocketFile)
 	stale, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})

@@ -373,7 +373,11 @@ func (w *world) serves() bool {
 // sent, and that no read is stale. At the end the cluster must recover. A failure prints its seed, which reproduces it.
 func TestRandom(t *testing.T) {
 	total := map[string]int{}
-	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+	count := *seeds
+	if testing.Short() {
+		count = 50
+	}
+	for seed := *firstSeed; seed < *firstSeed+count; seed++ {
 		w := newWorld(t, seed)
 		w.note("seed %d", seed)
 		for range 6_000 {
@@ -389,7 +393,7 @@ func TestRandom(t *testing.T) {
 		"elections", "crashes", "commits", "reads", "configurations", "joint configurations", "truncations", "transfers",
 		"loads", "damaged disks", "compactions", "idle ticks",
 	} {
-		if *firstSeed == 0 && *seeds >= 250 && total[name] < 25 { // other seeds may have few by chance
+		if *firstSeed == 0 && count >= 250 && total[name] < 25 { // other seeds may have few by chance
 			t.Errorf("only %d %s: the test has no effect on them", total[name], name)
 		}
 	}

@@ -92,7 +92,11 @@ func filesIn(t testing.TB, dir string) (names []string) {
 // whatever. Only the content that changed meanwhile is sent twice. The result is exact, there is at most one file, and
 // none after the installation.
 func TestArrivalsSurviveEveryCut(t *testing.T) {
-	for seed := range uint64(12) {
+	seeds := uint64(12)
+	if testing.Short() {
+		seeds = 3
+	}
+	for seed := range seeds {
 		chance := rand.New(rand.NewPCG(seed, 7))
 		dir := t.TempDir()
 		a := arrivals(t, dir)

@@ -31,7 +31,13 @@ func comparison(n *whole.Node) (result string, at time.Time) {
 func awaitComparison(c *whole.Cluster, want string, nodes ...*whole.Node) {
 	c.Helper()
 	for _, n := range nodes {
-		c.Eventually("comparison with the result "+want, func() bool { result, _ := comparison(n); return result == want })
+		c.Eventually("comparison with the result "+want, func() bool {
+			result, _ := comparison(n)
+			if result != want {
+				time.Sleep(200 * time.Millisecond) // each scrape surveys the cluster
+			}
+			return result == want
+		})
 	}
 }
 

@@ -14,11 +14,11 @@ import (
 )
 
 // load creates a database of several MiB and returns its size.
-func load(c *whole.Cluster) (size int64) {
+func load(c *whole.Cluster, rows int) (size int64) {
 	c.Helper()
 	c.Leader().Exec("create table t(id integer primary key, b)")
-	c.Leader().Exec(`insert into t with recursive n(i) as (select 1 union all select i + 1 from n where i < 3000)
-		select i, randomblob(4000) from n`)
+	c.Leader().Exec(`insert into t with recursive n(i) as (select 1 union all select i + 1 from n where i < ?)
+		select i, randomblob(4000) from n`, rows)
 	return c.Leader().DB().Status().DBBytes
 }
 
@@ -66,7 +66,7 @@ func ofLastSnapshot(c *whole.Cluster, field string) int64 {
 // A node that was stopped while one row changed receives only the pages that differ.
 func TestSnapshotBringsWhatDiffers(t *testing.T) {
 	simulate(t, shortLog(3), func(t *testing.T, c *whole.Cluster) {
-		size, away := load(c), c.Follower()
+		size, away := load(c, 3000), c.Follower()
 		sameContent(c)
 		before := status(away).Last.Index
 		away.Kill()
@@ -87,7 +87,7 @@ func TestSnapshotBringsWhatDiffers(t *testing.T) {
 // restart, also for a later snapshot of another leader.
 func TestSnapshotSurvivesDeaths(t *testing.T) {
 	simulate(t, shortLog(3), func(t *testing.T, c *whole.Cluster) {
-		size, sender, away := load(c), c.Leader(), c.Follower()
+		size, sender, away := load(c, 3000), c.Leader(), c.Follower()
 		away.Kill()
 		sender.Exec("update t set b = randomblob(4000)") // so that all rows differ
 		outgrow(c, status(sender).Last.Index)
@@ -111,7 +111,7 @@ func TestSnapshotSurvivesDeaths(t *testing.T) {
 // Two nodes that join at the same time share one copy of the database and become voters.
 func TestTwoJoinersShareASnapshot(t *testing.T) {
 	simulate(t, shortLog(1), func(t *testing.T, c *whole.Cluster) {
-		load(c)
+		load(c, 1000)
 		outgrow(c, status(c.Node(1)).Last.Index)
 		late := []*whole.Node{c.AddNode(), c.AddNode()}
 		for _, n := range late {

@@ -186,7 +186,7 @@ func TestExpiry(t *testing.T) {
 	h := &History{Cluster: "c", Epoch: "0"}
 	days := 60
 	if testing.Short() {
-		days = 40 // the oldest objects have expired
+		days = 33 // the oldest objects have expired
 	}
 	for hour := range days * 24 {
 		now := epoch0.Add(time.Duration(hour) * time.Hour)

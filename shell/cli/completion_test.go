@@ -4,10 +4,13 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
 // TestBashCompletion runs the script in bash.
 func TestBashCompletion(t *testing.T) {
+	machine.NeedsUnix(t, "bash")
 	if _, err := exec.LookPath("bash"); err != nil {
 		t.Skip("this test needs bash")
 	}

@@ -3,6 +3,7 @@ package machine
 import (
 	"fmt"
 	"os"
+	"runtime"
 	"testing"
 )
 
@@ -16,4 +17,12 @@ func Lacks(t testing.TB, format string, args ...any) {
 		return
 	}
 	t.Skipf("this machine lacks %s", what)
+}
+
+// NeedsUnix skips a test on Windows, also in CI, and names what it needs.
+func NeedsUnix(t testing.TB, what string) {
+	t.Helper()
+	if runtime.GOOS == "windows" {
+		t.Skipf("this test needs Unix for %s", what)
+	}
 }

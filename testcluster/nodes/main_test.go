@@ -25,16 +25,14 @@ const steadyElections = 2 * time.Second
 // eventually repeats try until it succeeds.
 func eventually(t testing.TB, what string, try func() error) {
 	t.Helper()
-	ticker := time.NewTicker(5 * time.Millisecond)
-	defer ticker.Stop()
 	over := time.After(patience)
-	for {
+	for pause := 5 * time.Millisecond; ; pause = min(pause+pause/4, 100*time.Millisecond) {
 		err := try()
 		if err == nil {
 			return
 		}
 		select {
-		case <-ticker.C:
+		case <-time.After(pause):
 		case <-over:
 			t.Fatalf("%s: %v", what, err)
 		}

@@ -92,8 +92,11 @@ func withPoisoned(t *testing.T, o whole.Options, database string, test func(*poi
 
 func inEachDatabase(t *testing.T, o whole.Options, test func(*poisoned)) {
 	t.Parallel()
-	withPoisoned(t, o, engine.DefaultDatabase, test)
-	withPoisoned(t, o, "shop", test)
+	for i, database := range []string{engine.DefaultDatabase, "shop"} {
+		if !testing.Short() || i == len(t.Name())%2 { // with -short, the name of the test selects one
+			withPoisoned(t, o, database, test)
+		}
+	}
 }
 
 func (c *poisoned) session(nodes ...int) *driver.Conn {

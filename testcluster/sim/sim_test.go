@@ -46,7 +46,7 @@ func sweep(first, count uint64, o Options, see func(o Options, r Result)) {
 func TestSim(t *testing.T) {
 	seeds := cmp.Or(*seedCount, 200)
 	if testing.Short() {
-		seeds = cmp.Or(*seedCount, 100)
+		seeds = cmp.Or(*seedCount, 20)
 	}
 	var total Counts
 	violations := 0

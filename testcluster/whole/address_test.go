@@ -55,8 +55,8 @@ func version5(_ int, config *db.Config) {
 // A machine with the address of a member in its settings waits while that member runs, gets no vote while it is away,
 // and is removed when it returns, also by another leader.
 func TestCopiedSettings(t *testing.T) {
-	for _, name := range []string{"n3", "other"} {
-		for _, leader := range []int{1, 2} {
+	for i, name := range []string{"n3", "other"} {
+		for _, leader := range sized([]int{i + 1}, []int{1, 2}) {
 			t.Run(fmt.Sprint(name, "/", leader), func(t *testing.T) {
 				t.Parallel()
 				Start(t, Options{}, func(c *Cluster) { c.copySettings(name, c.Node(leader)) })
@@ -186,6 +186,7 @@ func TestRename(t *testing.T) {
 	Start(t, Options{}, func(c *Cluster) {
 		c.Node(2).restartAs("db2")
 		c.awaitMembers("n1 db2 n3", 1, 2, 3)
+		c.Eventually("new name at node 3", func() bool { return c.Node(3).db.Members()[1].Name == "db2" })
 		c.Node(2).restartAs("")
 		c.Node(3).restartAs("db2")
 		time.Sleep(5 * time.Second)

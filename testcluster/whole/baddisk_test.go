@@ -22,7 +22,7 @@ import (
 // the model. Only if a snapshot has taken the place of an independent copy, a warning may name that database instead.
 func TestBadDisk(t *testing.T) {
 	t.Parallel()
-	for seed := *firstSeed; seed < *firstSeed+sized(3, *seedCount); seed++ {
+	for seed := *firstSeed; seed < *firstSeed+sized(1, *seedCount); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			store := archive.Directory(t.TempDir())

@@ -22,6 +22,7 @@ import (
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/testcluster/machine"
 	"github.com/rsqld/rsqld/transport/identity"
 )
 
@@ -83,6 +84,7 @@ const patience = time.Minute
 // after the cleanup functions of the test.
 func Start(t *testing.T, o Options, test func(*Cluster)) {
 	t.Helper()
+	machine.NeedsUnix(t, "the simulated disk, which keeps files open while they are deleted")
 	if o.Nodes == 0 {
 		o.Nodes = 3
 	}
@@ -155,7 +157,7 @@ func (c *Cluster) found() {
 		c.Eventually("voters", func() bool {
 			s := n.db.Status().Raft
 			// A joint configuration still needs a majority of the former voters.
-			return len(s.Configuration.Voters) == voters && len(s.Configuration.Outgoing) == 0 && s.Leader != 0
+			return len(s.Configuration.Voters) == voters && !s.Configuration.Joint() && s.Leader != 0
 		})
 		c.must(n.db.AwaitStart(c.Context()))
 	}

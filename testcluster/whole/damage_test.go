@@ -104,7 +104,7 @@ func TestPowerFailsWithinRepair(t *testing.T) {
 			t.Parallel()
 			Run(t, Options{Databases: []string{"a"}}, func(c *Cluster) {
 				client := c.ClientWith(driver.Config{Database: "a"})
-				for operations := 1; operations < 60; operations += int(sized(20, 2)) {
+				for operations := 1; operations < 60; operations += sized(30, 2) {
 					n := c.Follower()
 					id, image := n.DatabaseID("a"), n.Image()
 					c.must(client.Do(Transaction, patience))

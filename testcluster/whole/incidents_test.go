@@ -116,7 +116,7 @@ func TestIncidentsOutlastTheNodes(t *testing.T) {
 // loss of the right copy stays a warning.
 func TestSuccessorAwaitsItsCheck(t *testing.T) {
 	t.Parallel()
-	for _, database := range invoiceDatabases[:2] {
+	for _, database := range bothKinds(t) {
 		withInvoices(t, database, Options{}, func(v *invoices) {
 			v.age()
 			v.spoil(v.Node(1), database, changedBit)

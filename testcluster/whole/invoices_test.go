@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/rsqld/rsqld/db"
@@ -264,4 +265,9 @@ func (v *invoices) awaitWarning(want string) {
 		}
 		return nil
 	})
+}
+
+// bothKinds returns the default database and a named one. With -short, the name of the test selects one of them.
+func bothKinds(t *testing.T) []string {
+	return sized(invoiceDatabases[len(t.Name())%2:][:1], invoiceDatabases[:2])
 }

@@ -96,7 +96,7 @@ func TestEachDatabaseHasItsMajority(t *testing.T) {
 // A lost page that no client reads is healed when a check or a snapshot meets it, and reaches no new node.
 func TestLostPageIsHealed(t *testing.T) {
 	t.Parallel()
-	for _, database := range invoiceDatabases[:2] {
+	for _, database := range bothKinds(t) {
 		for name, meet := range map[string]func(*invoices){
 			"check":    func(v *invoices) { v.verify() },
 			"snapshot": func(v *invoices) { v.replaceLost(v.Node(3)) },
@@ -150,7 +150,7 @@ func TestSlowHealingNeedsOneSnapshot(t *testing.T) {
 // A wrong leader and its copy do not outvote the right node, also after restarts. The remedy lets that one prevail.
 func TestCopyIsNoVote(t *testing.T) {
 	t.Parallel()
-	for _, database := range invoiceDatabases[:2] {
+	for _, database := range bothKinds(t) {
 		withInvoices(t, database, Options{}, func(v *invoices) {
 			v.spoil(v.Node(1), database, changedBit)
 			v.control("transfer", "n1")
@@ -187,7 +187,7 @@ func TestComparedCopyVotes(t *testing.T) {
 // If two voters have different results, only that database stops, until the operator has chosen a copy.
 func TestDeadlockStopsOneDatabase(t *testing.T) {
 	t.Parallel()
-	for _, database := range invoiceDatabases[:2] {
+	for _, database := range bothKinds(t) {
 		withInvoices(t, database, Options{Nodes: 2}, func(v *invoices) {
 			v.spoil(v.Node(2), database, changedBit)
 			v.pay(database)

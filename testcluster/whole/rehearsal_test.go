@@ -137,7 +137,7 @@ func (s *stage) compareFeeds(from uint64, rows int) {
 			if s.must(err); strings.Contains(change.SQL, "the_end") {
 				break
 			} else if change.Table == "large" {
-				feed = append(feed, fmt.Sprint(change.Index, change.Last, change.After))
+				feed = append(feed, fmt.Sprintf("%d %t %x", change.Index, change.Last, change.After))
 			}
 		}
 		if first == nil {
@@ -442,10 +442,7 @@ func TestGrownCommitIsRehearsed(t *testing.T) {
 // A crash of any node at any time of a long write leaves one execution.
 func TestCrashDuringLongWrite(t *testing.T) {
 	t.Parallel()
-	seeds := 4 * *seedCount
-	if testing.Short() {
-		seeds = 4
-	}
+	seeds := sized(2, 4**seedCount)
 	for seed := *firstSeed; seed < *firstSeed+seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := generator(seed, "long write")

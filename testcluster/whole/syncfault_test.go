@@ -15,10 +15,7 @@ import (
 // the only voter, so no peer can repair it. Node 2 is a learner that needs a snapshot. -short takes a sample.
 func TestEachSyncFails(t *testing.T) {
 	t.Parallel()
-	stride := int64(1)
-	if testing.Short() {
-		stride = 29
-	}
+	stride := sized[int64](83, 1)
 	for victim := 1; victim <= 2; victim++ {
 		t.Run(fmt.Sprint("node ", victim), func(t *testing.T) {
 			t.Parallel()

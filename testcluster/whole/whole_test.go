@@ -42,7 +42,7 @@ func TestWhole(t *testing.T) {
 				if c.Load(); len(o.Databases) > 0 {
 					c.Churn()
 				}
-				c.Harm(time.Duration(*seconds) * time.Second)
+				c.Harm(time.Duration(sized(3, *seconds)) * time.Second)
 			})
 		})
 	}

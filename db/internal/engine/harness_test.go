@@ -269,3 +269,11 @@ func long(t *testing.T) {
 		t.Skip("too long for -short")
 	}
 }
+
+// sized returns the size of a test: short with -short, and otherwise full.
+func sized[T any](short, full T) T {
+	if testing.Short() {
+		return short
+	}
+	return full
+}

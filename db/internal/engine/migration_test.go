@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	migrationCount = flag.Uint64("migrations", 240, "the number of seeds in TestMigrations")
+	migrationCount = flag.Uint64("migrations", 240, "the number of seeds in TestMigrations without -short")
 	firstMigration = flag.Uint64("migrations.seed", 0, "the first seed of TestMigrations")
 )
 
@@ -212,8 +212,8 @@ func (m migration) run(l *log, e *Engine) error {
 func TestMigrations(t *testing.T) {
 	t.Parallel()
 	e, l := withTable(t, Config{})
-	failures := 0
-	for seed := *firstMigration; seed < *firstMigration+*migrationCount; seed++ {
+	failures, count := 0, sized(60, *migrationCount)
+	for seed := *firstMigration; seed < *firstMigration+count; seed++ {
 		m, drops := generateMigration(seed), "pragma foreign_keys=off;"
 		for _, table := range textsOf(t, writerOf(e).Conn, migratedTables) {
 			drops += "drop table " + table + ";"
@@ -243,7 +243,7 @@ func TestMigrations(t *testing.T) {
 				slices.Concat([]string{m.earlier}, m.pragmas, m.steps), got, want)
 		}
 	}
-	t.Logf("%d of %d migrations have failed whole", failures, *migrationCount)
+	t.Logf("%d of %d migrations have failed whole", failures, count)
 }
 
 func TestCascadeIsLogged(t *testing.T) {

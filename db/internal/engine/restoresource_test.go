@@ -62,6 +62,7 @@ func TestRestoreUTF16(t *testing.T) {
 
 // The write-ahead log of a symbolic link is next to its target.
 func TestRestoreLink(t *testing.T) {
+	machine.NeedsUnix(t, "symbolic links")
 	t.Parallel()
 	path, link := filepath.Join(t.TempDir(), "live"), filepath.Join(t.TempDir(), "link")
 	conn, err := sqlite.Open(path, sqlite.Options{Create: true, Pragmas: []sqlite.Pragma{{Name: "journal_mode", Value: "wal"}}})

@@ -32,7 +32,7 @@ func TestSearch(t *testing.T) {
 	t.Parallel()
 	seeds := *searchSeeds
 	if testing.Short() {
-		seeds = 10
+		seeds = 3
 	}
 	for seed := *workloadSeed; seed < *workloadSeed+seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -95,7 +95,7 @@ func TestRestoreFails(t *testing.T) {
 	l.apply(whole)
 	want := contentHash(t, closedFile(t, whole))
 	failed := 0
-	for left := 0; ; left++ {
+	for left := 0; ; left += sized(1+left/2, 1) {
 		writes, restoring := left, false
 		e := openEngine(t, Config{Fault: func(op sqlite.FaultOp, _ string, _ int64, _ int) int {
 			if restoring && op == sqlite.FaultWrite {

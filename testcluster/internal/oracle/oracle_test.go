@@ -28,7 +28,7 @@ const (
 // seedCount returns the number of seeds of this run.
 func seedCount() uint64 {
 	if testing.Short() {
-		return onePass
+		return 11 // each feature, each route and a restart
 	}
 	return *seeds
 }

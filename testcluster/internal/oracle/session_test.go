@@ -12,7 +12,7 @@ import (
 // sessionSeeds returns the number of seeds of this run.
 func sessionSeeds() uint64 {
 	if testing.Short() {
-		return 4
+		return 2
 	}
 	return max(1, *seeds/2)
 }

@@ -102,7 +102,8 @@ func TestEndlessWrite(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			// The write does not become heavy before its limit, so every node executes it until then.
-			nodes := trioWith(t, "--set", "sql.max_rows=500000", "--set", "sql.max_steps=20000000",
+			nodes := trioWith(t, "--set", fmt.Sprint("sql.max_rows=", sized(250_000, 500_000)),
+				"--set", fmt.Sprint("sql.max_steps=", sized(10_000_000, 20_000_000)),
 				"--set", "sql.light_rows=1000000", "--set", "sql.light_steps=40000000",
 				"--set", "sql.light_bytes=1000000000")
 			ctx := harness.Timeout(t, 4*harness.Patience)

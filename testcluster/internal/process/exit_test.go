@@ -11,11 +11,13 @@ import (
 
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
 	"github.com/rsqld/rsqld/testcluster/internal/launch"
+	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
 // TestBrokenLogEndsTheProcess proves that a node that cannot write its log exits with a code other than 0 and logs the
 // reason, that the other nodes continue, and that the node refuses to start without its log.
 func TestBrokenLogEndsTheProcess(t *testing.T) {
+	machine.NeedsUnix(t, "deleting open files")
 	t.Parallel()
 	nodes := Trio(t)
 	nodes[0].Exec("create table big(x)")

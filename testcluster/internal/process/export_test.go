@@ -16,6 +16,7 @@ import (
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
 	"github.com/rsqld/rsqld/testcluster/internal/launch"
+	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
 // fileRows returns the rows of a query on a database file.
@@ -120,6 +121,7 @@ func TestBackupCommand(t *testing.T) {
 // TestBackupKilled proves that an interrupted backup leaves no file. If the node that makes the backup fails, another
 // node completes it, or no file remains. Without a quorum, --local still creates a backup.
 func TestBackupKilled(t *testing.T) {
+	machine.NeedsUnix(t, "signals")
 	long(t)
 	t.Parallel()
 	nodes := Trio(t)
@@ -243,6 +245,7 @@ func TestDumpAndLoadCommands(t *testing.T) {
 
 // TestLoadKilled proves that a load that is interrupted while it reads the dump leaves neither a file nor a table.
 func TestLoadKilled(t *testing.T) {
+	machine.NeedsUnix(t, "signals")
 	n := New(t, "n1").Start()
 	dir := t.TempDir()
 	c := exec.Command(Binary, "sql", "--addr", n.Address, "--cred", AdminOf(n))

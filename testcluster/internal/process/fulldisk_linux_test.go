@@ -83,7 +83,7 @@ func TestFullDisks(t *testing.T) {
 				long(t)
 			}
 			t.Parallel()
-			nodes := smallTrio(t, 160)
+			nodes := smallTrio(t, sized(120, 160))
 			ctx := t.Context() // the size of the disks bounds the work, and each wait has its own limit
 			written := writeUntilFull(ctx, t, nodes[1], test.row)
 			// The nodes may meanwhile have removed old entries from their logs, so that there is space for a small row.

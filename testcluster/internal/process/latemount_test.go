@@ -13,6 +13,7 @@ import (
 
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
 	"github.com/rsqld/rsqld/testcluster/internal/launch"
+	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
 // volumeWith returns a stopped node whose databases each have a row with their name.
@@ -49,6 +50,7 @@ func filesBelow(t *testing.T, dir string) map[string]string {
 // A node whose directory is replaced stops with a code that lets it start again, and leaves the other one as it is.
 // A changed link has the effect of a mount, and needs no privileges.
 func TestLateMount(t *testing.T) {
+	machine.NeedsUnix(t, "symbolic links")
 	t.Parallel()
 	p := volumeWith(t, "shop", "blog")
 	volume := p.Data + ".volume"

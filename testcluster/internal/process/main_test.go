@@ -26,6 +26,14 @@ func TestMain(m *testing.M) {
 	os.Exit(RunTests(m))
 }
 
+// sized returns the size of a test: short with -short, and otherwise full.
+func sized[T any](short, full T) T {
+	if testing.Short() {
+		return short
+	}
+	return full
+}
+
 // long skips a test under -short.
 func long(t *testing.T) {
 	t.Helper()

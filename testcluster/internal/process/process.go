@@ -6,7 +6,6 @@ import (
 	"errors"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strconv"
 	"sync"
@@ -16,6 +15,7 @@ import (
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
 	"github.com/rsqld/rsqld/testcluster/internal/launch"
+	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
 // Process is an rsqld process with a fixed address that can be killed and restarted.
@@ -99,17 +99,10 @@ func (p *Process) Kill() {
 // Stop sends SIGTERM and returns the exit code.
 func (p *Process) Stop() int {
 	p.t.Helper()
-	needSignals(p.t)
+	machine.NeedsUnix(p.t, "signals")
 	harness.Must(p.t, p.run.Signal(syscall.SIGTERM))
 	<-p.run.Ended()
 	return p.run.State().ExitCode()
-}
-
-func needSignals(t *testing.T) {
-	t.Helper()
-	if runtime.GOOS == "windows" {
-		t.Skip("Windows cannot send a signal to a process")
-	}
 }
 
 // Config returns the configuration of clients for this node, with the administrator's credential.

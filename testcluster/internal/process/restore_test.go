@@ -20,6 +20,7 @@ import (
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
 	"github.com/rsqld/rsqld/testcluster/internal/launch"
+	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
 // stamped contains writers that record the log index of each of their rows.
@@ -269,7 +270,7 @@ func TestRestoreRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := n.applied(t.Context())
-	for path, want := range map[string]string{text: "is no SQLite database", empty: "is no SQLite database", corrupt: "malformed", dir + "/none": "no such file"} {
+	for path, want := range map[string]string{text: "is no SQLite database", empty: "is no SQLite database", corrupt: "malformed", dir + "/none": syscall.ENOENT.Error()} {
 		if printed, code := n.subcommand("restore", "--yes", path); code != 1 || !strings.Contains(printed, want) {
 			t.Errorf("%s: exit %d, %s", path, code, printed)
 		}
@@ -377,6 +378,7 @@ func settleAll(t *testing.T, round int, nodes ...*Process) {
 
 // An interrupted upload changes nothing, and the next one continues it.
 func TestRestoreInterrupted(t *testing.T) {
+	machine.NeedsUnix(t, "signals")
 	long(t)
 	t.Parallel()
 	n := New(t, "n1").Start()

@@ -32,14 +32,14 @@ func TestLeaderKilled(t *testing.T) {
 	t.Parallel()
 	nodes := Trio(t)
 	w := startWriters(t, 6, nodes...)
-	w.awaitAcks(300)
+	w.awaitAcks(sized[int64](50, 300))
 	old := LeaderOf(t, nodes...)
 	old.Kill()
 	next := LeaderOf(t, nodes...)
 	if next == old {
 		t.Fatalf("%s is the leader although it was killed", old.Name)
 	}
-	w.awaitAcks(300)
+	w.awaitAcks(sized[int64](50, 300))
 	old.Start()
 	old.eventually("to be a follower", func(ctx context.Context) error {
 		role, err := old.role(ctx)

@@ -26,6 +26,7 @@ var reasons = []reason{
 	{"db/engine", "Result.Effects Config.AnyPlatform RestoreOptions.PrepareWith", "restores run on any platform"},
 	{"db/sqlite", "Stmt.RowBytes", "a read chooses its buffer before it packs a row"},
 	{"transport/wire", "GrowBuffer ReleaseBuffer", "the engine, sessions and connections share their large buffers"},
+	{"testcluster/machine", "NeedsUnix", "the tests of all folders skip alike"},
 	{"db/watch", "Hidden", "the transport marks records that the console must not show"},
 	{"db/archive", "ErrPlatform", "the command names another remedy for it"},
 	{"db/archive/archivepb", "Origin.Platform Origin.GetPlatform", "amd64 and arm64 have one fingerprint"},
