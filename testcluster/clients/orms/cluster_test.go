@@ -16,13 +16,6 @@ import (
 	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // cluster consists of three processes with the default settings.
 type cluster struct {
 	owner     *testing.T // with which the processes end
