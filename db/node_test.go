@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -48,7 +49,7 @@ func TestOpenErrorsReleaseEverything(t *testing.T) {
 		{"election timeout", nil, func(c *db.Config) { c.ElectionTimeout = time.Millisecond }, "use a value from 50ms to 1m0s"},
 		{"name", nil, func(c *db.Config) { c.Name = strings.Repeat("n", 2000) }, "too long"},
 		{"dialled port", nil, func(c *db.Config) { c.Advertise = "127.0.0.1:0" }, "port 0"},
-		{"directory", func(t *testing.T, dir string) { write(t, dir, "") }, nil, "not a directory"},
+		{"directory", func(t *testing.T, dir string) { write(t, dir, "") }, nil, syscall.ENOTDIR.Error()},
 		{"identity", func(t *testing.T, dir string) { copyDir(t, dir, founded); remove(t, dir, "tls") }, nil, "certificate"},
 		{"database", func(t *testing.T, dir string) {
 			copyDir(t, dir, founded)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 	"reflect"
+	"runtime"
+	"syscall"
 	"testing"
 	"time"
 
@@ -134,13 +136,17 @@ func TestListenErrors(t *testing.T) {
 	r := newRealm(t)
 	who := r.identity(1)
 	taken := r.start(2)
+	inUse := syscall.EADDRINUSE
+	if runtime.GOOS == "windows" {
+		inUse = 10048 // WSAEADDRINUSE
+	}
 	for want, config := range map[string]Config{
 		"opening an endpoint: an identity is required":                             {Listen: "127.0.0.1:0", Incarnation: 1},
 		"opening an endpoint: an incarnation other than zero is required":          {Listen: "127.0.0.1:0", Identity: who},
 		"opening an endpoint: a connection or an address to listen on is required": {Identity: who, Incarnation: 1},
 		"opening an endpoint: limit Handshake is -1s: it may not be negative": {Listen: "127.0.0.1:0", Identity: who, Incarnation: 1,
 			Limits: Limits{Handshake: -time.Second}},
-		fmt.Sprintf("listening on %s (UDP): listen udp %[1]s: bind: address already in use", taken.address()): {Listen: taken.address(), Identity: who, Incarnation: 1},
+		fmt.Sprintf("listening on %s (UDP): listen udp %[1]s: bind: %[2]v", taken.address(), inUse): {Listen: taken.address(), Identity: who, Incarnation: 1},
 	} {
 		e, err := Listen(config)
 		if err == nil {

@@ -21,6 +21,7 @@ func TestExample(tt *testing.T) {
 func TestParallel(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("TMPDIR", dir) // the parent of all directories of TempDir
+	t.Setenv("TMP", dir)
 	t.Run("group", func(t *testing.T) {
 		for _, name := range []string{"a", "b", "c"} {
 			t.Run(name, func(t *testing.T) {

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
 var frozenSeed = flag.Uint64("seed", 1, "the seed of TestFrozenSameAsCopy")
@@ -228,6 +230,7 @@ func TestFrozenView(t *testing.T) {
 
 // Another file with the name of the database is never read in its place.
 func TestFrozenReplaced(t *testing.T) {
+	machine.NeedsUnix(t, "renaming open files")
 	path := tempFile(t)
 	mustExec(t, mustOpen(t, path, WriterOptions(NewClock())), fillT)
 	m := mustFreeze(t, path)

@@ -188,7 +188,7 @@ func FuzzOpen(f *testing.F) {
 		}
 		copy(content[at:], b)
 		openAny(t, name, slices.Clone(content))
-		openAny(t, filepath.Join("/wal", wal.Reseal(content)), content)
+		openAny(t, filepath.Join(logDir, wal.Reseal(content)), content)
 	})
 }
 
@@ -364,7 +364,7 @@ func FuzzRepair(f *testing.F) {
 		}
 		copy(content[at:], b)
 		repairAny(t, segment, slices.Clone(content))
-		repairAny(t, filepath.Join("/wal", wal.Reseal(content)), content)
+		repairAny(t, filepath.Join(logDir, wal.Reseal(content)), content)
 	})
 }
 
@@ -372,7 +372,7 @@ func repairAny(t *testing.T, name string, content []byte) {
 	t.Helper()
 	files := newDisk(1)
 	files.live[name] = &inode{live: content, dirty: map[int]bool{}}
-	i, errInspect := wal.Inspect(files, "/wal")
+	i, errInspect := wal.Inspect(files, logDir)
 	w, _, err := wal.Open(options(files))
 	if err == nil {
 		closeLog(t, w)

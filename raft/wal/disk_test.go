@@ -16,6 +16,9 @@ import (
 	"github.com/rsqld/rsqld/raft/wal"
 )
 
+// logDir is the directory of the log on the simulated disk, which compares paths as text.
+const logDir = string(filepath.Separator) + "wal"
+
 const sector = 512
 
 // disk is a wal.Files in memory. A crash loses unsynced changes: any subset of the written sectors of a file, its new

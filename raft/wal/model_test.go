@@ -15,7 +15,7 @@ import (
 const smallSegments = 16 << 10
 
 func options(files wal.Files) wal.Options {
-	return wal.Options{Files: files, Dir: "/wal", Cluster: [16]byte{1, 2}, Node: 3, SegmentSize: smallSegments, CacheBytes: 2 << 10, Seed: 5}
+	return wal.Options{Files: files, Dir: logDir, Cluster: [16]byte{1, 2}, Node: 3, SegmentSize: smallSegments, CacheBytes: 2 << 10, Seed: 5}
 }
 
 func entry(term raft.Term, index raft.Index, size int) raft.Entry {

@@ -2,6 +2,7 @@ package wal_test
 
 import (
 	"math/rand/v2"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -127,7 +128,7 @@ func TestSnapshotRetires(t *testing.T) {
 		files.set(func(op, name string) error {
 			// A segment may become the reserve (spare.old). Later changes of the spare do not matter here.
 			if op == "remove" && strings.HasSuffix(name, ".wal") || op == "rename" && strings.HasSuffix(name, "spare.old") {
-				removed = append(removed, "/wal/"+name)
+				removed = append(removed, filepath.Join(logDir, name))
 			}
 			return nil
 		})

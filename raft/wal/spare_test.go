@@ -85,8 +85,8 @@ func TestSpareOfAnotherSize(t *testing.T) {
 		w := createWith(t, o)
 		pass(time.Second)
 		closeLog(t, w)
-		files.live["/wal/spare.part"] = &inode{live: []byte("half"), dirty: map[int]bool{}}
-		files.live["/wal/next.part"] = &inode{live: []byte("half"), dirty: map[int]bool{}}
+		files.live[filepath.Join(logDir, "spare.part")] = &inode{live: []byte("half"), dirty: map[int]bool{}}
+		files.live[filepath.Join(logDir, "next.part")] = &inode{live: []byte("half"), dirty: map[int]bool{}}
 		o.SegmentSize = 2 << 20
 		w, _ = openWith(t, o)
 		if files.holds("spare.part") || files.holds("next.part") {

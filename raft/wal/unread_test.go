@@ -289,7 +289,7 @@ func TestUnreadSpare(t *testing.T) {
 		for a.step() {
 		}
 		if files.holds("spare.old") {
-			files.live["/wal/spare.old"].unread = map[int]bool{1: true}
+			files.live[filepath.Join(logDir, "spare.old")].unread = map[int]bool{1: true}
 		}
 		last++
 		mustAppendMany(t, w, last, last, 500)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -56,7 +57,7 @@ func archiveOf(t *testing.T, lines ...string) string {
 	t.Helper()
 	dir := t.TempDir()
 	atNode(t, db.Config{Data: t.TempDir(), Archive: archive.Directory(dir)}, lines...)
-	return "file://" + filepath.ToSlash(dir)
+	return fileURL(dir)
 }
 
 // rowsIn returns a command that creates the table t with so many rows of 1 MiB.
@@ -87,7 +88,7 @@ func TestArchiveRestoreChecksSpace(t *testing.T) {
 		return w, parent
 	}
 	store := archiveOf(t, rowsIn("default", 8), "archive snapshot")
-	parts, _ := filepath.Glob(strings.TrimPrefix(store, "file://") + "/*/*/snapshot/*/part-*")
+	parts, _ := filepath.Glob(localPath(strings.TrimPrefix(store, "file://"), runtime.GOOS) + "/*/*/snapshot/*/part-*")
 	if len(parts) == 0 {
 		t.Fatal("the archive has no parts")
 	}

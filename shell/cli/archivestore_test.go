@@ -33,7 +33,7 @@ func TestArchiveFlags(t *testing.T) {
 	t.Setenv("AWS_ENDPOINT_URL", "")
 	t.Setenv("AWS_ENDPOINT_URL_S3", "")
 	dir := t.TempDir()
-	file, address := filepath.Join(dir, "keys"), "--archive=file://"+filepath.ToSlash(dir)
+	file, address := filepath.Join(dir, "keys"), "--archive="+fileURL(dir)
 	if err := os.WriteFile(file, []byte(key+"\r\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -73,3 +73,6 @@ func TestArchiveFlags(t *testing.T) {
 		}
 	}
 }
+
+// fileURL returns the address of an archive in a directory. On Windows, a slash precedes the drive.
+func fileURL(dir string) string { return "file:///" + strings.TrimPrefix(filepath.ToSlash(dir), "/") }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -41,7 +42,8 @@ func TestLogins(t *testing.T) {
 	d.command("login prod --token @"+tokenFile+at(prod)).expect(t, 0, "", "commands now use the login prod")
 	d.command("login --list").expect(t, 0, "* prod "+prod.cluster.Address(1)+"\n  staging "+staging.cluster.Address(1)+"\n", "")
 	for path, want := range map[string]os.FileMode{"": 0o700, "prod.json": 0o600, "staging.json": 0o600} {
-		if info, err := os.Stat(filepath.Join(string(d.logins), path)); err != nil || info.Mode().Perm() != want {
+		if info, err := os.Stat(filepath.Join(string(d.logins), path)); err != nil ||
+			runtime.GOOS != "windows" && info.Mode().Perm() != want {
 			t.Errorf("logins/%s: %v, %v", path, info, err)
 		}
 	}

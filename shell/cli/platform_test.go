@@ -48,7 +48,7 @@ func foreignNode(t *testing.T, version uint32) (_ db.Config, store string) {
 		t.Fatalf("the library is not altered: %v", err)
 	}
 	dir, versions := t.TempDir(), []engine.Version{{Number: version, Library: library}}
-	return db.Config{Data: t.TempDir(), Archive: archive.Directory(dir), Versions: versions}, "file://" + filepath.ToSlash(dir)
+	return db.Config{Data: t.TempDir(), Archive: archive.Directory(dir), Versions: versions}, fileURL(dir)
 }
 
 func TestArchiveOfOtherPlatform(t *testing.T) {

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -80,7 +81,7 @@ func observe(t *testing.T, line string) (seen string) {
 	t.Chdir(dir)
 	writeFile(t, dir, "old.sql", "create table t(a);")
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(strings.Fields(strings.ReplaceAll(line, "$ARCHIVE", "file://"+dir))...)
+		w := newWorld(strings.Fields(strings.ReplaceAll(line, "$ARCHIVE", fileURL(dir)))...)
 		w.logins, w.cluster.answer = "logins", benchWorld().cluster.answer
 		w.cluster.rows = map[string][][]any{"survey": {{`{"well":true}`}}}
 		code := w.run()
@@ -89,7 +90,7 @@ func observe(t *testing.T, line string) (seen string) {
 			seen += string(request.Level) + sqltext.First(request.SQL).Text + " "
 		}
 	})
-	return randomText.ReplaceAllString(strings.ReplaceAll(seen, dir, ""), "")
+	return randomText.ReplaceAllString(strings.NewReplacer(dir, "", filepath.ToSlash(dir), "").Replace(seen), "")
 }
 
 func TestVariableOfOtherAction(t *testing.T) {

@@ -71,7 +71,7 @@ func TestStartStop(t *testing.T) {
 		w, code := starting(n, nil)
 		mustContain(t, w.out.String(),
 			"rsqld "+db.Version, "node n1 (id 1) of cluster ab00", "listening on 127.0.0.1:4001, data in d",
-			"rsqld user add admin1 --role admin --data d --output d/admin.pem")
+			"rsqld user add admin1 --role admin --data d --output "+word(filepath.Join("d", "admin.pem")))
 		w.signal(os.Interrupt) <- os.Interrupt
 		if got := <-code; got != 0 {
 			t.Errorf("a signal ends it with %d", got)
@@ -167,8 +167,8 @@ func TestAnnounceFiles(t *testing.T) {
 	n := newFakeNode()
 	n.token = filepath.Join(dir, "join-token")
 	announce(&out, &servedNode{node: n}, db.Config{Data: dir}, "")
-	mustContain(t, out.String(), "rsqld sql 127.0.0.1:4001 --cred "+filepath.Join(dir, "admin.pem"),
-		"rsqld --data n2 --listen 127.0.0.1:4002 --join 127.0.0.1:4001 --join-token @"+n.token)
+	mustContain(t, out.String(), "rsqld sql 127.0.0.1:4001 --cred "+word(filepath.Join(dir, "admin.pem")),
+		"rsqld --data n2 --listen 127.0.0.1:4002 --join 127.0.0.1:4001 --join-token "+word("@"+n.token))
 }
 
 // TestNextNode proves which directory and address are suggested for another node: unused ones, and none if a member is on

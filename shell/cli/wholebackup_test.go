@@ -116,7 +116,7 @@ func TestNameIsReusedDuringRestore(t *testing.T) {
 }
 
 func TestArchiveRestoreRefusesStdout(t *testing.T) {
-	newOperator(t, 0).fails("archive restore -o - file://"+t.TempDir(), 2, "cannot write to stdout")
+	newOperator(t, 0).fails("archive restore -o - "+fileURL(t.TempDir()), 2, "cannot write to stdout")
 }
 
 func TestOwnBackupEndsOrigin(t *testing.T) {
@@ -132,5 +132,5 @@ func TestOwnBackupEndsOrigin(t *testing.T) {
 }
 
 func TestArchiveVerifyIgnoresMoment(t *testing.T) {
-	newOperator(t, 0).fails("archive verify --time 5m --index 7 file://"+t.TempDir(), 1, "contains no archive")
+	newOperator(t, 0).fails("archive verify --time 5m --index 7 "+fileURL(t.TempDir()), 1, "contains no archive")
 }

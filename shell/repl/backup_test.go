@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -104,7 +105,7 @@ func TestBackupFile(t *testing.T) {
 	if !strings.Contains(told, want) || !strings.Contains(told, "\nbackup: 7 B of 15 B, ") || !strings.Contains(told, "backed up as of index 42 from n1 to "+path+", 15 B in ") {
 		t.Errorf("it says %q, want %q", told, want)
 	}
-	if info, _ := os.Stat(path); info.Mode().Perm()&0o077 != 0 {
+	if info, _ := os.Stat(path); info.Mode().Perm()&0o077 != 0 && runtime.GOOS != "windows" {
 		t.Errorf("the mode is %v", info.Mode())
 	}
 	if strings.Join(x.asked, "|") != "backup|" {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
 // TestVisibleWriter proves that the output does not depend on the division into writes, and that it contains no control
@@ -58,6 +59,7 @@ func TestControlCharacters(t *testing.T) {
 
 // TestReaderEnds proves that a command that stops reading a result, such as a pager that the user leaves, is no error.
 func TestReaderEnds(t *testing.T) {
+	machine.NeedsUnix(t, "sh and head")
 	fake, out := newFake(), &transcript{}
 	fake.answers["select long"] = &answer{columns: []driver.Column{{Name: "x"}}, rows: [][]any{{strings.Repeat("x", 1<<20)}, {"y"}}}
 	shell := newShell(t, Options{Client: fake, Stdout: out, Stderr: out})

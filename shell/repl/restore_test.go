@@ -74,7 +74,9 @@ func restoreShell(t *testing.T, r *receiver, confirm func(string) bool, script s
 	if confirm != nil {
 		options.Confirm = func(_ context.Context, question string) (bool, error) { return confirm(question), nil }
 	}
-	t.Setenv("TMPDIR", t.TempDir())
+	temporary := t.TempDir()
+	t.Setenv("TMPDIR", temporary)
+	t.Setenv("TMP", temporary)
 	shell := newShell(t, options)
 	err = runScript(t, shell, script)
 	if left, _ := os.ReadDir(os.TempDir()); len(left) != 0 {

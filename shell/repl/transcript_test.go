@@ -7,16 +7,22 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/datadriven"
+
+	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
 // TestTranscripts proves that each script in testdata prints the text below it. Lines on stderr begin with "2> ".
 func TestTranscripts(t *testing.T) {
 	t.Setenv("VISUAL", "sed -i.old s/1/moved/")
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+		if filepath.Base(path) == "commands" {
+			machine.NeedsUnix(t, "sh, sed and tr")
+		}
 		fake, dir := newFake(), t.TempDir()
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			switch d.Cmd {
@@ -39,7 +45,7 @@ func TestTranscripts(t *testing.T) {
 				return string(content)
 			case "script", "type":
 				out := play(t, fake, d, strings.ReplaceAll(d.Input, "DIR", dir))
-				return strings.ReplaceAll(out, dir, "DIR")
+				return strings.NewReplacer(dir, "DIR", syscall.ENOENT.Error(), "no such file or directory").Replace(out)
 			}
 			t.Fatalf("%s: unknown directive %q", d.Pos, d.Cmd)
 			return ""

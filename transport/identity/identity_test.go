@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -55,7 +56,7 @@ func TestLoadRefuses(t *testing.T) {
 		content []byte // nil: removed
 		want    string
 	}{
-		"no key":                {fileKey, nil, "no such file"},
+		"no key":                {fileKey, nil, syscall.ENOENT.Error()},
 		"another key":           {fileKey, encodePEM(blockKey, keyDER(key)), "does not match the private key"},
 		"a cut key":             {fileKey, encodePEM(blockKey, keyDER(key))[:60], "damaged or cut off"},
 		"a certificate as key":  {fileKey, encodePEM(blockCertificate, w.two.CA.Raw), "must contain one block \"PRIVATE KEY\""},

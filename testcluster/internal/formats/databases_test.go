@@ -2,6 +2,7 @@ package formats
 
 import (
 	"log/slog"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -32,9 +33,16 @@ func checkPlaces(t *testing.T, set *engine.Set, id engine.DatabaseID, want [][]a
 	checkDecoded(t, rows, want, err)
 }
 
+// sampleConfig returns the configuration for a copy of a sample, which has the fingerprint of Linux.
+func sampleConfig(t *testing.T, name string) engine.Config {
+	t.Helper()
+	return engine.Config{Dir: copySample(t, name), Logger: slog.New(slog.DiscardHandler),
+		AnyPlatform: runtime.GOOS != "linux"}
+}
+
 // TestDatabasesAreOpened opens the directory db of a stopped node.
 func TestDatabasesAreOpened(t *testing.T) {
-	set, err := engine.OpenSet(engine.Config{Dir: copySample(t, "databases-1"), Logger: slog.New(slog.DiscardHandler)})
+	set, err := engine.OpenSet(sampleConfig(t, "databases-1"))
 	check(t, err)
 	checkDatabases(t, set, [][]any{{"shop"}})
 }
@@ -55,7 +63,7 @@ func TestDatabasesAreRestored(t *testing.T) {
 // TestOutageIsOpened opens a directory whose position has version 2. The file of shop is intact, but lacks an entry
 // that the node has skipped, so it must not be served.
 func TestOutageIsOpened(t *testing.T) {
-	set, err := engine.OpenSet(engine.Config{Dir: copySample(t, "databases-2"), Logger: slog.New(slog.DiscardHandler)})
+	set, err := engine.OpenSet(sampleConfig(t, "databases-2"))
 	check(t, err)
 	defer func() { check(t, set.Close()) }()
 	checkPlaces(t, set, engine.DefaultID, [][]any{{"default"}, {"meanwhile"}})

@@ -16,7 +16,7 @@ import (
 func TestArchiveCommands(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()
-	store := "file://" + filepath.ToSlash(root)
+	store := fileURL(root)
 	nodes := Trio(t, "--archive", store)
 	for _, args := range [][]string{{"set", "sql.foreign_keys=off"}, {"user", "add", "shop", "--role", "write"}} {
 		if out, code := Run(t, "", append(args, "--addr", nodes[0].Address, "--cred", AdminOf(nodes[0]))...); code != 0 {
@@ -94,3 +94,6 @@ func archivedBy(t *testing.T, p *Process, store string, flags ...string) (index 
 	})
 	return index
 }
+
+// fileURL returns the address of an archive in a directory. On Windows, a slash precedes the drive.
+func fileURL(dir string) string { return "file:///" + strings.TrimPrefix(filepath.ToSlash(dir), "/") }

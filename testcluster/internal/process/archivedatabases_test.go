@@ -40,7 +40,7 @@ func suggested(out string) (commands [][]string) {
 func TestArchiveReturnsDroppedDatabase(t *testing.T) {
 	long(t)
 	t.Parallel()
-	o, dir, store := operator{t}, t.TempDir(), "file://"+filepath.ToSlash(t.TempDir())
+	o, dir, store := operator{t}, t.TempDir(), fileURL(t.TempDir())
 	p := New(t, "n1", "--archive", store).Start()
 	restore := func(args ...string) []string { return append([]string{"archive", "restore", store}, args...) }
 	holds := func(p *Process, database, want string) {

@@ -1,7 +1,6 @@
 package process
 
 import (
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -11,7 +10,7 @@ import (
 func TestArchiveInto(t *testing.T) {
 	long(t)
 	t.Parallel()
-	o, store := operator{t}, "file://"+filepath.ToSlash(t.TempDir())
+	o, store := operator{t}, fileURL(t.TempDir())
 	p := New(t, "n1", "--archive", store).Start()
 	o.at(p, "database", "create", "shop", "--max-size", "8MiB")
 	o.at(p, "set", "sql.foreign_keys.shop=off", "sql.recursive_triggers.shop=on")

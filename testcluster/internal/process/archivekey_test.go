@@ -71,7 +71,7 @@ func TestArchiveKey(t *testing.T) {
 	long(t)
 	t.Parallel()
 	n := &keyedNode{Process: New(t, "n1"), dir: t.TempDir()}
-	n.store = "file://" + filepath.ToSlash(n.dir)
+	n.store = fileURL(n.dir)
 	old, next := n.archive(0, "rsqld-key-", "key"), n.archive(0, "rsqld-key-", "key")
 	oldID, nextID := strings.Split(old, "-")[2], strings.Split(next, "-")[2]
 	n.lead(n.keyFlag(old))

@@ -178,7 +178,7 @@ func TestArchiveKeepsTokens(t *testing.T) {
 	long(t)
 	t.Parallel()
 	o, root := operator{t}, t.TempDir()
-	store, keys := "file://"+filepath.ToSlash(root), filepath.Join(root, "restore-key")
+	store, keys := fileURL(root), filepath.Join(root, "restore-key")
 	p := New(t, "n1", "--archive", store).Start()
 	customers := signUp(t, p, 3)
 	revoked, later, kept := customers[0], customers[1], customers[2]

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -28,6 +29,10 @@ func TestMistakes(t *testing.T) {
 	wrong[len(wrong)/2] ^= 1 // a typo in the secret
 	mixed := t.TempDir()
 	harness.Must(t, os.WriteFile(filepath.Join(mixed, "admin.pem"), []byte("x"), 0o600))
+	noFile, busyPort := "stat late", "in use"
+	if runtime.GOOS == "windows" {
+		noFile, busyPort = " late: ", "bind: "
+	}
 	for _, c := range []struct {
 		mistake string
 		args    []string
@@ -45,9 +50,9 @@ func TestMistakes(t *testing.T) {
 		{"token of another cluster", []string{"--data", "d", "--listen", "127.0.0.1:0", "--join", other.Address, "--token", strings.TrimSpace(token)}, 1, "another cluster"},
 		{"missing secret", []string{"--data", "d", "--listen", "127.0.0.1:0", "--join-secret", "@late"}, 1, "open late"},
 		{"missing key", []string{"--data", "d", "--archive", "file:///a", "--archive-key", "@late"}, 1, "open late"},
-		{"missing certificate", []string{"--data", t.TempDir(), "--listen", "127.0.0.1:0", "--http-cert", "late", "--http-key", "late"}, 1, "stat late"},
+		{"missing certificate", []string{"--data", t.TempDir(), "--listen", "127.0.0.1:0", "--http-cert", "late", "--http-key", "late"}, 1, noFile},
 		{"certificate without key", []string{"--data", t.TempDir(), "--listen", "127.0.0.1:0", "--http-cert", "late"}, 2, "needs its key"},
-		{"busy port", []string{"--data", "d", "--listen", n1.Address}, 1, "in use"},
+		{"busy port", []string{"--data", "d", "--listen", n1.Address}, 1, busyPort},
 		{"data directory in use", []string{"--data", n1.Data, "--listen", "127.0.0.1:0"}, 1, "in use by another rsqld"},
 		{"no data directory", []string{"--data", mixed, "--listen", "127.0.0.1:0"}, 1, "no node.json"},
 		{"no listener", []string{"sql", launch.Address(t), "--cred", cred, "-c", "select 1"}, 2, "connect"},

@@ -73,7 +73,7 @@ func listing(t *testing.T, dir string) string {
 	t.Helper()
 	var names []string
 	err := filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
-		if name := strings.TrimPrefix(path, dir); name != "/LOCK" {
+		if name := strings.TrimPrefix(path, dir); name != filepath.FromSlash("/LOCK") {
 			names = append(names, name)
 		}
 		return err

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
 	"github.com/rsqld/rsqld/testcluster/internal/launch"
+	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
 // secretNodes returns processes that are started like those of a package: each has the same list of addresses and the same
@@ -131,6 +132,7 @@ func TestNames(t *testing.T) {
 // TestPrintedCommands proves that the commands that a node prints work, and that all output is JSON with --log-format json, also
 // that of a removed node.
 func TestPrintedCommands(t *testing.T) {
+	machine.NeedsUnix(t, "signals, and paths that need no quotes")
 	t.Parallel()
 	n1 := New(t, "n1").Start()
 	n2 := New(t, "n2")

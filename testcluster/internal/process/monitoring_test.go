@@ -138,7 +138,7 @@ func tool(t *testing.T, input string, args ...string) {
 func TestMonitoring(t *testing.T) {
 	defer http.DefaultClient.CloseIdleConnections()
 	nodes := Trio(t, "--http", "127.0.0.1:0", "--disk-reserve", "64MiB", "--set", "databases.max_bytes=1GiB",
-		"--archive", "file://"+filepath.ToSlash(t.TempDir()))
+		"--archive", fileURL(t.TempDir()))
 	n1 := nodes[0]
 	token := n1.NewUser("prometheus", "read")
 	n1.Exec("create table t(a)", "insert into t values(1)")

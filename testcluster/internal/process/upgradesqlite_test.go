@@ -38,7 +38,7 @@ func buildUpdate(t *testing.T, module, target string) string {
 }
 
 func updateSQLite(t *testing.T, before, after string) {
-	store := "file://" + t.TempDir()
+	store := fileURL(t.TempDir())
 	u := &upgrade{t: t, chance: rand.New(rand.NewPCG(1, 1))}
 	for i := range 3 {
 		p := New(t, fmt.Sprint("n", i+1), "--archive", store)
