@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
@@ -124,7 +123,7 @@ func (n *Node) awaitListen(ctx context.Context, s *sockets) error {
 	defer cancel()
 	for attempt := 0; ; attempt++ {
 		err := n.listenOn(s, n.config.Listen)
-		if !isUnchanged || !errors.Is(err, syscall.EADDRNOTAVAIL) && !errors.As(err, new(*net.DNSError)) {
+		if !isUnchanged || !isForeignAddress(err) && !errors.As(err, new(*net.DNSError)) {
 			return err
 		}
 		if attempt == 0 {

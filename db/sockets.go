@@ -47,7 +47,7 @@ func (s *sockets) bind(listen string) (err error) {
 	case errors.As(err, new(*net.DNSError)):
 		return fmt.Errorf("%w; DNS does not resolve the name in --listen: give an IP address there, "+
 			"and the name in --advertise", err)
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
+	case isForeignAddress(err):
 		return fmt.Errorf("%w; this machine does not have that address: choose another --listen", err)
 	}
 	return fmt.Errorf("%w; choose another --listen, or stop the process that uses it", err)
@@ -98,8 +98,14 @@ func (n *Node) finishListening(ctx context.Context, s *sockets) {
 	}
 }
 
-// maxSocketPath is the maximum length of the path of a Unix socket (unix(7)).
-const maxSocketPath = 107
+// isForeignAddress reports whether listening has failed because the machine does not have the address.
+func isForeignAddress(err error) bool {
+	const onWindows = syscall.Errno(10049) // WSAEADDRNOTAVAIL
+	return errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, onWindows)
+}
+
+// maxSocketPath is the maximum length of the path of a Unix socket: 107 bytes on Linux, and 103 on macOS.
+const maxSocketPath = len(syscall.RawSockaddrUnix{}.Path) - 1
 
 // listenLocal opens the Unix socket in the data directory, which only the user of the node may use, like the files
 // beside it. It replaces the socket of a process that was killed. Without it, clients on this machine use TCP.
