@@ -123,12 +123,15 @@ func (n *Network) pass(from, to int) bool {
 // no sender blocks while it holds a mutex, because virtual time would stop.
 const maxQueued = 1 << 10
 
+// maxSegment holds one TLS record, so a connection buffers the same amount whether or not a node gathers its records.
+const maxSegment = 17 << 10
+
 // carry delivers the data of one direction, and the end of the connection, until the receiver has closed its end.
 func (n *Network) carry(to, from net.Conn, sender, receiver int, closed <-chan struct{}) {
 	segments := make(chan []byte, maxQueued)
 	go func() {
 		defer close(segments)
-		for data := make([]byte, 32<<10); ; {
+		for data := make([]byte, maxSegment); ; {
 			size, err := from.Read(data)
 			if err != nil {
 				return
