@@ -18,4 +18,4 @@ contents:
   - {src: deploy/packages/sysusers.conf, dst: /usr/lib/sysusers.d/rsqld.conf, file_info: {mode: 0644}}
   - {src: deploy/packages/rsqld.env, dst: /etc/rsqld/rsqld.env, type: config|noreplace, file_info: {mode: 0600}}
   - {src: LICENSE, dst: /usr/share/doc/rsqld/copyright, file_info: {mode: 0644}}
-  - {src: bin/manual/, dst: /usr/share/doc/rsqld/, file_info: {mode: 0644}}
+  - {src: bin/manual/, dst: /usr/share/doc/rsqld, file_info: {mode: 0644}}
