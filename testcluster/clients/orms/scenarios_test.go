@@ -195,7 +195,7 @@ func TestBeginAsStatement(t *testing.T) {
 	}
 }
 
-// TestRequestedForeignKeys proves that a program which asks for foreign keys gets SQLite's actions in a rebuild too.
+// TestRequestedForeignKeys proves that a rebuild fails whole where requested foreign keys delete children on a file.
 func TestRequestedForeignKeys(t *testing.T) {
 	c := startCluster(t)
 	for name, request := range map[string]struct{ file, cluster, pragmas string }{
@@ -218,8 +218,13 @@ func TestRequestedForeignKeys(t *testing.T) {
 				migrateTo := sqlMigrator(db)
 				s.check(migrateTo(1))
 				s.check(errorOf(db.Exec("INSERT INTO teams(id) VALUES (1); INSERT INTO players VALUES (1, 1)")))
-				s.check(migrateTo(2))
-				s.noteRows(db, "SELECT count(*) FROM players")
+				err := migrateTo(2)
+				var players int
+				s.check(db.QueryRow("SELECT count(*) FROM players").Scan(&players))
+				isRefused := err != nil && strings.Contains(err.Error(), "PRAGMA foreign_keys=off")
+				if s.isFile() && (err != nil || players != 0) || !s.isFile() && (!isRefused || players != 1) {
+					s.Errorf("with %s, %d players remain: %v", s.driver, players, err)
+				}
 			})
 		})
 	}
