@@ -26,6 +26,9 @@ func (c *Cluster) stopUnevenly() {
 	pool := sql.OpenDB(c.Node(3).db.Connector())
 	_, err := pool.Exec("CREATE TABLE note(a); CREATE TABLE visit(a); INSERT INTO note VALUES (1)")
 	c.must(errors.Join(err, pool.Close()))
+	// At level local, a node without a leader refuses a statement whose table it lacks.
+	created := c.Leader().db.Status().Raft.Last.Index
+	c.Eventually("tables at node 2", func() bool { return c.Node(2).db.Status().Raft.Applied >= created })
 	c.Node(3).Stop()
 	_, err = embedded(c.Context(), c.Leader(), "INSERT INTO note VALUES (2) RETURNING a")
 	c.must(err)
