@@ -100,6 +100,9 @@ func (s *supervisor) workload(clients []*Client) {
 	write()
 	s.stop(s.victim) // each database has a last checkpoint
 	s.start(s.victim)
+	for _, client := range clients { // a script on a connection that has just ended would have an unknown outcome
+		s.exec(client, "select 1")
+	}
 	write()
 }
 
