@@ -95,7 +95,7 @@ func (e *Engine) checkOpenFiles(missing error) error {
 		return e.saveLog()
 	case model.Damaged(missing):
 		e.log.Warn("the pointer to the file of the database is lost, and is written again", "err", missing)
-		return e.generation.Load().Commit(e.config.Files)
+		return e.generation.Load().MakeCurrent(e.config.Files)
 	}
 	return missing
 }

@@ -49,6 +49,9 @@ func (e *Engine) succeed(h *txn.Hold, g files.Generation, entry model.Entry, r *
 	if err := g.BeginLog(); err != nil {
 		return nil, model.OfEnvironment(err)
 	}
+	if err := files.SyncFile(e.config.Files, g.File()); err != nil { // the writer changes only the write-ahead log
+		return nil, model.OfEnvironment(err)
+	}
 	var w *writer.Writer
 	err := e.attempt(entry.ID, func() (err error) {
 		w, err = e.openWriter(g, true)
@@ -64,7 +67,7 @@ func (e *Engine) succeed(h *txn.Hold, g files.Generation, entry model.Entry, r *
 		err = model.OfEnvironment(files.SyncFile(e.config.Files, g.File()+"-wal"))
 	}
 	if err == nil {
-		err = model.OfEnvironment(g.Commit(e.config.Files))
+		err = model.OfEnvironment(g.MakeCurrent(e.config.Files))
 	}
 	if err != nil {
 		return nil, errors.Join(w.Explain(err), w.Close())

@@ -266,7 +266,7 @@ func (e *Engine) DropRows(through raft.Index, why error, note func(generation st
 	e.quarantined.Store(&refusal)
 	if err := next.Commit(wal.OS()); err != nil {
 		// The pointer may name next, which the next snapshot would overwrite.
-		return errors.Join(err, e.generation.Load().Commit(e.config.Files))
+		return errors.Join(err, e.generation.Load().MakeCurrent(e.config.Files))
 	}
 	return e.alone(h, errRowsDropped, func() error { // an open file would keep its space
 		err := h.Writer().KeepLog()

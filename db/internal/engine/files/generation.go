@@ -204,11 +204,22 @@ func (g Generation) Begin() error {
 	return nil
 }
 
-// Commit makes the generation the current one. Its file must be complete. When commit returns, the file, its directory
-// entry and the pointer are durable, so that the log that led to this state may be truncated.
+// Commit makes the generation the current one. Its file must be complete and closed. When Commit returns, the file, its
+// directory entry and the pointer are durable, so that the log that led to this state may be truncated.
 func (g Generation) Commit(files wal.Files) error {
+	err := g.CheckDir()
+	if err == nil {
+		err = SyncFile(files, g.File())
+	}
+	if err != nil {
+		return fmt.Errorf("syncing generation %d: %w", g.Number, err)
+	}
+	return g.MakeCurrent(files)
+}
+
+// MakeCurrent is Commit for a file that is already durable. SQLite may have it open.
+func (g Generation) MakeCurrent(files wal.Files) error {
 	steps := []func() error{
-		func() error { return SyncFile(files, g.File()) },
 		func() error { return g.writeFamily(files) },
 		func() error { return files.SyncDir(g.Path()) },
 		func() error { return files.SyncDir(g.Dir) },
@@ -306,6 +317,8 @@ func (g Generation) copyFrom(source Generation) error {
 	return g.Commit(wal.OS())
 }
 
+// SyncFile makes a file durable. For a database, it releases the locks that SQLite holds in this process
+// (https://sqlite.org/howtocorrupt.html#posix_close_bug). A write-ahead log has none.
 func SyncFile(files wal.Files, path string) error {
 	file, err := files.Open(path, 0)
 	if err != nil {

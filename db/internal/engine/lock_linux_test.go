@@ -1,0 +1,53 @@
+package engine
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/rsqld/rsqld/db/internal/engine/files"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+)
+
+// Without SQLite's lock, sqlite3 deletes the write-ahead log when it closes the file of a running node.
+func TestFileStaysLocked(t *testing.T) {
+	t.Parallel()
+	for name, event := range map[string]func(*testing.T, *Set, *log){
+		"backup": func(t *testing.T, s *Set, _ *log) { backupFile(t, s.root) },
+		"restore": func(t *testing.T, _ *Set, l *log) {
+			l.restore(prepare(t, foreign(t, nil, "create table t(a)")))
+		},
+		"snapshot": func(t *testing.T, s *Set, l *log) {
+			source := openSet(t, Config{})
+			l.script("create table absent(a)")
+			l.mustSet(source)
+			image := imageOf(t, source)
+			noError(t, s.Restore(image.Meta(), image))
+		},
+		"lost pointer": func(t *testing.T, s *Set, _ *log) {
+			pointer := filepath.Join(s.root.generation.Load().Dir, files.CurrentName)
+			noError(t, os.Remove(pointer))
+			noError(t, s.root.checkOpenFiles(model.Damagef("%s is missing", pointer)))
+			_, err := os.Stat(pointer)
+			noError(t, err)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, l, _, _ := twoDatabases(t, Config{})
+			event(t, s, l)
+			l.script("create table later(a)")
+			l.mustSet(s)
+
+			file, err := os.Open(s.root.file())
+			noError(t, err)
+			defer file.Close()
+			lock := unix.Flock_t{Type: unix.F_WRLCK}
+			noError(t, unix.FcntlFlock(file.Fd(), unix.F_OFD_GETLK, &lock)) // also sees the locks of this process
+			if lock.Type == unix.F_UNLCK {
+				t.Error("SQLite's lock was released")
+			}
+		})
+	}
+}
