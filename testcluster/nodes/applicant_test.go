@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 const joinSecret = "0f3a9c1be4772d580f3a9c1be4772d58"
@@ -26,7 +27,7 @@ func newApplicants(t *testing.T, count int) *applicants {
 	t.Helper()
 	a := &applicants{T: t, log: new(lines)}
 	for range count {
-		conn, err := net.ListenPacket("udp", freeAddress(t))
+		conn, err := net.ListenPacket("udp", launch.Address(t))
 		if err != nil {
 			t.Fatal(err)
 		}

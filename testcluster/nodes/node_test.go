@@ -9,7 +9,7 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/raft"
-	"github.com/rsqld/rsqld/testcluster"
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 // node is a node that a test talks to: a [db.Node] on real sockets, or a member of a cluster.
@@ -46,16 +46,6 @@ func awaitFounded(t testing.TB, n node) {
 	})
 }
 
-// freeAddress returns a loopback address that a node can use again after a restart.
-func freeAddress(t testing.TB) string {
-	t.Helper()
-	address, err := testcluster.FreeAddress()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return address.String()
-}
-
 // openWith opens a node and closes it at the end of the test. By default it listens on a free address.
 func openWith(t testing.TB, config db.Config) *db.Node {
 	t.Helper()
@@ -73,7 +63,7 @@ func openWith(t testing.TB, config db.Config) *db.Node {
 func tryOpen(t testing.TB, config db.Config) (*db.Node, error) {
 	t.Helper()
 	if config.Listen == "" {
-		config.Listen = freeAddress(t)
+		config.Listen = launch.Address(t)
 	}
 	if config.Logger == nil {
 		config.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))

@@ -58,7 +58,7 @@ func FreeAddress() (netip.AddrPort, error) {
 }
 
 // Address returns a free address as host:port, or ends the test.
-func Address(t *testing.T) string {
+func Address(t testing.TB) string {
 	t.Helper()
 	address, err := FreeAddress()
 	check(t, err)

@@ -142,7 +142,7 @@ func Await(t *testing.T, what string, condition func() error) {
 	}
 }
 
-func check(t *testing.T, err error) {
+func check(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
