@@ -32,19 +32,19 @@ ARCHIVE_SEEDS ?= 1000
 DISK_SEEDS    ?= 200
 ENTRIES       ?= 100000
 
-# Simulate SEEDS (300) Raft clusters and a tenth as many of whole nodes, with a minute of
+# From SEED on, simulate SEEDS (300) Raft clusters and a tenth as many of whole nodes, with a minute of
 # faults each, and ARCHIVE_SEEDS (1,000) archives
 sim: $(call parts,sim-nodes sim-leaders sim-archive)
-	@$(TEST) -v -timeout 0 -run '^TestSim$$' ./testcluster/sim -seeds $(SEEDS) -seconds 60
+	@$(TEST) -v -timeout 0 -run '^TestSim$$' ./testcluster/sim -seed $(SEED) -seeds $(SEEDS) -seconds 60
 
 sim-nodes:
-	@$(TEST) -v -timeout 0 -run '^TestWhole$$' ./testcluster/whole -seeds $$(($(SEEDS) / 10)) -seconds 60
+	@$(TEST) -v -timeout 0 -run '^TestWhole$$' ./testcluster/whole -seed $(SEED) -seeds $$(($(SEEDS) / 10)) -seconds 60
 
 sim-leaders:
-	@$(TEST) -tags soak -timeout 0 -run '^TestPreferredLeader' ./testcluster/whole -seconds 60
+	@$(TEST) -tags soak -timeout 0 -run '^TestPreferredLeader' ./testcluster/whole -seed $(SEED) -seconds 60
 
 sim-archive:
-	@$(TEST) -timeout 0 -run '^TestSim$$' ./db/archive -seeds $(ARCHIVE_SEEDS)
+	@$(TEST) -timeout 0 -run '^TestSim$$' ./db/archive -seed $(SEED) -seeds $(ARCHIVE_SEEDS)
 
 # Spoil one copy of a database in DISK_SEEDS (200) simulated clusters from SEED on, and check
 # the nodes and the archive
@@ -62,7 +62,7 @@ mutants:
 # Compare three nodes with plain SQLite on SEEDS (300) random scripts, by the driver and HTTP
 oracle:
 	@$(TEST) -v -timeout 0 -parallel 4 -run '^Test(Interleaved|Session)?SameAsSQLite$$' \
-		./testcluster/internal/oracle -seeds $(SEEDS) -clusters 4
+		./testcluster/internal/oracle -seed $(SEED) -seeds $(SEEDS) -clusters 4
 
 # Apply ENTRIES (100,000) random entries from SEED on, as many plain ones and half as many
 # transactions on four replicas, and compare them
@@ -83,15 +83,15 @@ fuzz-versus:
 
 # Kill all processes of a cluster N (50) times under load, and look for what was acknowledged
 crash:
-	@$(TEST) -v -tags crash -timeout 60m -run '^TestCrash$$' $(PROCESS) -crash.kills $(or $(N),50)
+	@$(TEST) -v -tags crash -timeout 60m -run '^TestCrash$$' $(PROCESS) -seed $(SEED) -crash.kills $(or $(N),50)
 
 # Throw a minute of garbage at a cluster
 garbage:
-	@RSQLD_GARBAGE=60s $(TEST) -v -timeout 5m -run TestGarbage $(PROCESS)
+	@RSQLD_GARBAGE=60s $(TEST) -v -timeout 5m -run TestGarbage $(PROCESS) -seed $(SEED)
 
 # Drill transactions, fire, pauses, stalled, full and broken disks, load, replacement and the change feed (an hour)
 soak:
-	@$(TEST) -v -tags soak -timeout 90m -run 'TestDrill|TestTransfersUnderFire' $(PROCESS)
+	@$(TEST) -v -tags soak -timeout 90m -run 'TestDrill|TestTransfersUnderFire' $(PROCESS) -seed $(SEED)
 
 # Upgrade three nodes under load, forward and back, while random ones are killed; leave a mixed
 # cluster idle
