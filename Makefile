@@ -1,7 +1,9 @@
 # rsqld: `make help` lists the tasks. Only Go and make 3.81 are needed, unless a target says otherwise.
 GO          ?= go
 SEED        ?= 1
-BINARY      := bin/rsqld$(shell $(GO) env GOEXE)
+# Before make 4.4, $(shell) does not see the variables of the command line.
+platform     = $(shell GOOS=$(GOOS) GOARCH=$(GOARCH) $(GO) env $(1))
+BINARY      := bin/rsqld$(call platform,GOEXE)
 MODULE      := github.com/rsqld/rsqld
 PACKAGES    := ./...
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
@@ -35,8 +37,10 @@ build:
 	@$(GO) build -o $(BINARY) .
 
 ## Install it where `go install` does, or below PREFIX
-install: DESTINATION = $(if $(PREFIX),GOBIN="$(abspath $(DESTDIR)$(PREFIX))/bin")
+install: ROOT = $(DESTDIR)$(patsubst ~/%,$(HOME)/%,$(PREFIX))
+install: DESTINATION = $(if $(PREFIX),GOBIN="$$(CDPATH= cd "$(ROOT)" && pwd)/bin")
 install:
+	@$(if $(PREFIX),mkdir -p "$(ROOT)/bin",$(if $(DESTDIR),echo "DESTDIR is ignored without PREFIX" >&2))
 	@$(DESTINATION) $(GO) install .
 	@$(DESTINATION) $(GO) list -f 'installed {{.Target}}' .
 
@@ -48,9 +52,9 @@ run: build
 # none runs alone at the end. Linking takes a sixth of the time, so bin/tests keeps the programs (1 GB).
 LONGEST := ./testcluster/whole ./testcluster/nodes $(PROCESS) ./db/internal/engine ./transport ./testcluster \
 	./testcluster/internal/oracle ./shell/cli ./db/httpapi/... ./db/sqlite ./testcluster/sim ./shell/repl
-## Run the short tests, or only PKG=./raft/wal and RUN=TestRepair
+## Run the short tests, or only PKG=./raft/wal and RUN=TestRepairTwice
 test:
-	@echo "compiling and running the short tests, which takes several minutes"
+	@$(if $(PKG),,echo "compiling and running the short tests, which takes several minutes")
 	@$(TEST) --memory --keep=bin/tests -short -p 4 -parallel 4 -timeout 20m $(LONGEST) $(PACKAGES)
 
 unit: test

@@ -55,6 +55,17 @@ func TestImageSize(t *testing.T) {
 	}
 }
 
+// TestNotices proves that archives and packages contain the licences of the linked code.
+func TestNotices(t *testing.T) {
+	for pattern, list := range map[string][]string{
+		"*_darwin_arm64.tar.gz": {"tar", "-tf"}, "*_amd64.deb": {"dpkg-deb", "--contents"}, "*_amd64.rpm": {"rpm", "-qlp"},
+	} {
+		if !strings.Contains(run(t, list[0], list[1], released(t, pattern)), "NOTICES.txt") {
+			t.Errorf("%s lacks NOTICES.txt", pattern)
+		}
+	}
+}
+
 // TestChecksums proves that the list of checksums contains every file of the release, with its checksum.
 func TestChecksums(t *testing.T) {
 	list := released(t, "rsqld_*_checksums.txt")

@@ -4,8 +4,8 @@ VERSION = $(shell sed -n 's/^const Version = "\(.*\)"$$/\1/p' db/version.go)
 PROGRAM ?= deploy/program
 PACKAGE := bin/package
 RELEASE := bin/release
-SYSTEM   = $(shell $(GO) env GOOS)
-ARCH     = $(shell $(GO) env GOARCH)
+SYSTEM   = $(call platform,GOOS)
+ARCH     = $(call platform,GOARCH)
 
 # All archives and packages contain this directory: the files that manual.txt lists, and the licences of the program.
 MANUAL := bin/manual

@@ -66,6 +66,8 @@ func (p linked) addNotices(files map[string]string) error {
 	module, root := p.Module.Path, p.Module.Dir
 	if p.Standard {
 		module, root = "Go", strings.TrimSuffix(p.Dir, filepath.FromSlash("/src/"+p.ImportPath))
+	} else if root == "" { // the module is vendored
+		root = strings.TrimSuffix(p.Dir, filepath.FromSlash(strings.TrimPrefix(p.ImportPath, module)))
 	}
 	// Nested modules have the licence of the checkout. Debian removes Go's own, which golang.org/x/sys repeats.
 	found := p.Standard || strings.HasPrefix(module, "github.com/rsqld/rsqld/")

@@ -21,6 +21,11 @@ func TestNotices(t *testing.T) {
 		t.Error("a package without a licence is accepted")
 	}
 	c.write("m/SQLITE-LICENSE", "")
-	c.must(in("table").addNotices(files))
-	c.equal(strings.Join(slices.Sorted(maps.Keys(files)), " "), "m/SQLITE-LICENSE m/table/COPYING.txt")
+	vendored := in("table")
+	vendored.ImportPath, vendored.Module.Dir = "m/table", ""
+	for _, p := range []linked{in("table"), vendored} {
+		clear(files)
+		c.must(p.addNotices(files))
+		c.equal(strings.Join(slices.Sorted(maps.Keys(files)), " "), "m/SQLITE-LICENSE m/table/COPYING.txt")
+	}
 }
