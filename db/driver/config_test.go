@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -108,7 +109,7 @@ func TestNewConnector(t *testing.T) {
 		"no address":              {Cred: credential},
 		"is not HOST:PORT":        {Cred: credential, Addresses: []string{"a:b:c"}},
 		"no credential":           {Addresses: []string{"a"}},
-		"no such file":            {Addresses: []string{"a"}, Credential: path + ".absent"},
+		syscall.ENOENT.Error():    {Addresses: []string{"a"}, Credential: path + ".absent"},
 		`unknown level "x"`:       {Addresses: []string{"a"}, Cred: credential, Level: "x"},
 		`unknown target "x"`:      {Addresses: []string{"a"}, Cred: credential, Target: "x"},
 		"negative duration":       {Addresses: []string{"a"}, Cred: credential, Timeout: -1},

@@ -7,9 +7,11 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/testcluster"
+	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
 func TestChoosingANode(t *testing.T) {
+	machine.NeedsUnix(t, "symbolic links")
 	dir := t.TempDir()
 	c, err := testcluster.Start(t.Context(), testcluster.Config{Nodes: 3, Learners: 1, Dir: dir})
 	if err != nil {

@@ -1,6 +1,6 @@
 // Command conformance runs public SQL tests on rsqld and on plain SQLite, and compares what they answer:
 //
-//	make conformance DIR=…
+//	go run ./testcluster/conformance -dir DIR
 //
 // The tests are the files below a directory, in two formats: those of SQLite's sqllogictest (*.test), and those of the
 // Turso project's sqlite/conformance (*.sqltest). The driver of rsqld sends each statement to a cluster of one node,

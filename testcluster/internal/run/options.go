@@ -17,6 +17,8 @@ type options struct {
 	flags, patterns, testFlags []string
 	// run is the expression of the tests that the user has asked for, if any.
 	run string
+	// isNarrowed reports that the user has chosen packages or a test.
+	isNarrowed bool
 }
 
 // parseOptions reads the arguments, and narrows them to the packages and the test that the user has chosen, if any.
@@ -58,8 +60,9 @@ func parseOptions(args []string, packages, name string) (*options, error) {
 		o.patterns, o.with, o.except = chosen, "", ""
 	}
 	if name != "" {
-		o.run = "^" + name + "$"
+		o.run = "^(" + strings.ReplaceAll(name, "/", ")$/^(") + ")$"
 	}
+	o.isNarrowed = packages != "" || name != ""
 	return o, nil
 }
 

@@ -25,7 +25,7 @@ func TestPlan(t *testing.T) {
 		{args: "--pick=long ./...", want: "[[./db ./dbx]]"},
 		{args: "--pick=seeded ./... -seed 1", want: "[[./db/engine]]"},
 		{args: "--with=^//go:build.verify -tags verify ./...", want: "[[./tagged]]"},
-		{args: "--except=./engine --pick=long ./db", packages: "./engine", run: "A", want: "[[-run ^A$ ./engine]]"},
+		{args: "--except=./engine --pick=long ./db", packages: "./engine", run: "A", want: "[[-run ^(A)$ ./engine]]"},
 		{
 			args: "--keep=bin/tests ./engine ./db/...",
 			want: "[[" + keep + " ./engine ./db] [" + keep + "namesakes/ ./db/engine]]",

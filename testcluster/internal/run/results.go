@@ -12,8 +12,8 @@ import (
 )
 
 // judge reads a file of go test -json. It returns the values of PKG and RUN for each failure, and whether any test has
-// passed. A package that has failed without a test, for example after a timeout, counts whole.
-func judge(file string, packages []pkg) (failures []string, passed bool, err error) {
+// passed at a depth of subtests. A package that has failed without a test, for example after a timeout, counts whole.
+func judge(file string, packages []pkg, depth int) (failures []string, passed bool, err error) {
 	events, err := os.ReadFile(file)
 	if err != nil {
 		return nil, false, err
@@ -27,7 +27,7 @@ func judge(file string, packages []pkg) (failures []string, passed bool, err err
 		if err := json.Unmarshal(line, &e); err != nil {
 			return nil, false, fmt.Errorf("reading the line %.200q of %s: %w", line, file, err)
 		}
-		passed = passed || e.Action == "pass" && e.Test != ""
+		passed = passed || e.Action == "pass" && e.Test != "" && strings.Count(e.Test, "/") >= depth
 		if e.Action != "fail" || strings.Contains(e.Test, "/") || e.Test == "" && named[e.Package] {
 			continue
 		}

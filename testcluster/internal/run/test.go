@@ -39,52 +39,14 @@ func test(args []string) error {
 	if ctx.Err() != nil {
 		return errors.Join(context.Cause(ctx), failed)
 	}
-	failures, passed, err := judge(results, packages)
+	failures, passed, err := judge(results, packages, strings.Count(o.run, "/"))
 	switch {
 	case failures != nil:
 		return errors.Join(failed, recordRepeats(o.target, failures))
 	case failed == nil && err == nil && !passed:
-		return errors.New("no test ran: check PKG and RUN, and whether this target skips the test")
+		return errors.New("no test ran: check PKG and RUN, and use `make long` for a test that -short skips")
 	}
 	return errors.Join(failed, err)
-}
-
-// report stores the events that produce writes, and shows them with one gotestsum for all runs.
-func (o *options) report(results string, produce func(events io.Writer) error) (err error) {
-	if err := os.MkdirAll("bin", 0o777); err != nil {
-		return err
-	}
-	file, err := os.Create(results)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, file.Close()) }()
-	format := "pkgname"
-	if o.isVerbose() {
-		format = "standard-verbose"
-	}
-	self, err := os.Executable()
-	if err != nil {
-		return err
-	}
-	words := strings.Fields(o.printer + " --format=" + format +
-		" --format-hide-empty-pkg --hide-summary=skipped --raw-command")
-	printer := command(".", words[0], append(words[1:], self, "cat")...)
-	printer.Stdout = os.Stdout
-	input, err := printer.StdinPipe()
-	if err != nil {
-		return err
-	}
-	if err := printer.Start(); err != nil {
-		return err
-	}
-	return errors.Join(produce(io.MultiWriter(file, input)), input.Close(), printer.Wait())
-}
-
-// cat copies the standard input to the standard output. gotestsum reads events only from a command.
-func cat([]string) error {
-	_, err := io.Copy(os.Stdout, os.Stdin)
-	return err
 }
 
 // execute does all runs, also after one has failed, and removes their temporary files.

@@ -44,7 +44,7 @@ func TestPassingRun(t *testing.T) {
 
 func TestNothingRan(t *testing.T) {
 	c := newCheckout(t, map[string]string{"p_test.go": example})
-	for _, name := range []string{"TestPass", "TestLong"} {
+	for _, name := range []string{"TestPass", "TestPass|TestLo", "TestPasses/absent", "TestLong"} {
 		c.expect(c.test([]string{"RUN=" + name}, "--keep=bin/tests", "-short", "."), "no test ran")
 	}
 	c.expect(c.test(nil, "--except=.", "."), "no test ran")
