@@ -35,6 +35,7 @@ type member struct {
 	logs        *records
 	incarnation uint64
 	segment     int64 // segment size of the log, 0 for 1 MiB
+	cache       int   // bytes of entries that the log keeps in memory, 0 for the default
 }
 
 // network delivers messages immediately or drops them.
@@ -122,7 +123,7 @@ func testCluster(t *testing.T, voters int, body func(t *testing.T, c *cluster)) 
 
 func (c *cluster) options(m *member) wal.Options {
 	return wal.Options{Files: m.disk, Dir: "wal", Cluster: [16]byte{1}, Node: m.id, SegmentSize: cmp.Or(m.segment, 1<<20),
-		Seed: m.incarnation + 1}
+		CacheBytes: m.cache, Seed: m.incarnation + 1}
 }
 
 // found creates the log of a new member. With voters, the log begins with their configuration, as on the first node of

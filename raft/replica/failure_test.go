@@ -205,6 +205,35 @@ func TestStalledDiskHandsOver(t *testing.T) {
 	})
 }
 
+// A leader steps down if all voters wait for an entry that is only on its stalled disk.
+func TestStalledLeaderHoldsNobodyBack(t *testing.T) {
+	testCluster(t, 3, func(t *testing.T, c *cluster) {
+		m := c.leader()
+		c.propose(m, "a")
+		others := c.others(m)
+		for _, other := range others {
+			c.stop(other)
+		}
+		for i := range 2 { // the newest entry always stays in memory
+			c.startProposal(m, 0, command(i))
+			c.pass(T)
+		}
+		c.stop(m)
+		m.cache = 1
+		c.start(m.id)
+		defer m.disk.stallReads()()
+		for _, other := range others { // one by one, so that the longer log wins
+			if c.start(other.id); c.leader() != m {
+				t.Fatal("a shorter log has won the election")
+			}
+		}
+
+		m.disk.stall()
+		c.startProposal(m, 0, "stalled")
+		c.propose(c.leader(others[0].id, others[1].id), "b")
+	})
+}
+
 // A leader with a stalled disk remains leader if all other disks are stalled too, or if there is no other voter.
 func TestStallWithoutBetterDiskKeepsLeadership(t *testing.T) {
 	for _, voters := range []int{1, 3} {

@@ -20,6 +20,8 @@ type files struct {
 	named map[string]*content
 	// gate, if not nil, blocks every Sync until it is closed.
 	gate chan struct{}
+	// readGate does the same for every ReadAt.
+	readGate chan struct{}
 	// failing is the error of every Sync, or nil.
 	failing error
 	// full makes every write fail that would extend a file.
@@ -38,6 +40,25 @@ func (d *files) stall() (resume func()) {
 	defer d.mu.Unlock()
 	d.gate = make(chan struct{})
 	return d.resume
+}
+
+// stallReads blocks all reads until resume is called.
+func (d *files) stallReads() (resume func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	gate := make(chan struct{})
+	d.readGate = gate
+	return func() { close(gate) }
+}
+
+// awaitReads returns when reads are not stalled.
+func (d *files) awaitReads() {
+	d.mu.Lock()
+	gate := d.readGate
+	d.mu.Unlock()
+	if gate != nil {
+		<-gate
+	}
 }
 
 // resume ends a stall, if there is one.
@@ -127,6 +148,7 @@ type file struct {
 }
 
 func (f *file) ReadAt(p []byte, off int64) (int, error) {
+	f.disk.awaitReads()
 	f.disk.mu.Lock()
 	defer f.disk.mu.Unlock()
 	if off >= int64(len(f.bytes)) {

@@ -58,9 +58,9 @@ func newBuilder(ctx context.Context, root, dir string, mutants []sim.Mutant) (*b
 // build returns a simulator with a mutant.
 func (b *builder) build(ctx context.Context, simulator string, m *sim.Mutant) (p program, err error) {
 	p.dir = filepath.Join(b.root, filepath.FromSlash(simulator))
-	if b.combined.contains[m.Name] {
+	if shared := b.shared[simulator]; shared != nil && b.combined.contains[m.Name] {
 		p.mutant = m.Name
-		p.path, err = b.shared[simulator]()
+		p.path, err = shared()
 	} else {
 		p.path, err = b.compile(ctx, simulator, m)
 	}

@@ -19,7 +19,7 @@
 // Without the line "test", the error belongs to the consensus core: the simulator of package sim runs from seed 1 until
 // it detects the error or has run all seeds. A line "seed" names the seed that must detect it. If that seed no longer
 // does, the command searches for another one and fails. With the line "test", the error is above the core or too rare
-// for the seeds, and the given test of package whole must fail. Flags may follow its name, as in "TestWhole -seeds=20".
+// for the seeds, and the given test must fail. Flags may follow its name, as in "TestWhole -seeds=20".
 // `go run -tags mutants ./testcluster/sim/mutants -run NAME` runs one mutant.
 //
 // An edit with the heading "-- given FILE --" injects a fault that the test cannot cause. The test must pass with the given

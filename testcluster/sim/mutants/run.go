@@ -4,6 +4,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +24,7 @@ const (
 
 // verdict is the result of a mutant.
 type verdict struct {
-	// test is the test of package whole that has killed the mutant, or "".
+	// test is the test that has killed the mutant, or "".
 	test string
 	// seed is the seed that has killed the mutant, or 0. invariant is the violated invariant.
 	seed      int
@@ -49,7 +50,7 @@ func (v verdict) String() string {
 func (r *runner) test(ctx context.Context, m *sim.Mutant) (v verdict, err error) {
 	simulator, control := coreSimulator, controlOf(*m)
 	if len(m.Test) > 0 {
-		simulator = wholeSimulator
+		simulator = cmp.Or(m.Package, wholeSimulator)
 	}
 	var t trial
 	if t.mutant, err = r.builder.build(ctx, simulator, m); err != nil {

@@ -10,9 +10,9 @@ import (
 	"sync"
 )
 
-// tryTest runs the test of package whole that must detect the mutant.
+// tryTest runs the test that must detect the mutant.
 func (r *runner) tryTest(ctx context.Context, t trial, test []string) (v verdict, err error) {
-	failed, err := wholeTest(ctx, t.mutant, test)
+	failed, err := runTest(ctx, t.mutant, test)
 	switch {
 	case ctx.Err() != nil:
 		return v, context.Cause(ctx)
@@ -35,9 +35,9 @@ func (r *runner) tryTest(ctx context.Context, t trial, test []string) (v verdict
 	return v, nil
 }
 
-// soundTest is wholeTest for a program without an error. Mutants with the same test share one run.
+// soundTest is runTest for a program without an error. Mutants with the same test share one run.
 func (r *runner) soundTest(ctx context.Context, p program, test []string) (failed bool, err error) {
-	run := sync.OnceValues(func() (bool, error) { return wholeTest(ctx, p, test) })
+	run := sync.OnceValues(func() (bool, error) { return runTest(ctx, p, test) })
 	shared, _ := r.soundTests.LoadOrStore(fmt.Sprint(p, test), run)
 	return shared.(func() (bool, error))()
 }
@@ -45,8 +45,8 @@ func (r *runner) soundTest(ctx context.Context, p program, test []string) (faile
 // errPanic reports that a test ended in a panic.
 var errPanic = errors.New("the test ended in a panic")
 
-// wholeTest runs a test of package whole with its flags, and reports whether it failed.
-func wholeTest(ctx context.Context, p program, test []string) (failed bool, err error) {
+// runTest runs a test with its flags, and reports whether it failed.
+func runTest(ctx context.Context, p program, test []string) (failed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, processTimeout)
 	defer cancel()
 	args := []string{"-test.run", "^" + test[0] + "$", "-test.timeout", "0", "-test.v", "-test.failfast"}
@@ -58,7 +58,7 @@ func wholeTest(ctx context.Context, p program, test []string) (failed bool, err 
 	case strings.Contains(text, "\npanic: "):
 		return false, errPanic
 	case !strings.Contains(text, "=== RUN   "+test[0]):
-		return false, fmt.Errorf("package whole has no test %s:\n%s", test[0], text)
+		return false, fmt.Errorf("%s has not run the test %s:\n%s", p.dir, test[0], text)
 	case strings.Contains(text, "--- FAIL"):
 		return true, nil
 	}
