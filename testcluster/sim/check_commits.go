@@ -28,9 +28,7 @@ func (c *checker) committed(n *node, index raft.Index) {
 	}
 }
 
-// addCommitted records a committed entry. When it is committed for the first time, it must be on the disks of a quorum.
-// Later it must be the same. A disk that has lost the entry counts if HardState.Acked records the acknowledgement,
-// because the node then elects no leader without the entry.
+// addCommitted records a committed entry. If its index was committed before, it must be the same.
 func (c *checker) addCommitted(n *node, e shadowEntry) {
 	w := c.world
 	at := int(e.id.Index) - 1
@@ -48,15 +46,34 @@ func (c *checker) addCommitted(n *node, e shadowEntry) {
 	// term in which the entry was committed.
 	c.chosen = append(c.chosen, chosenEntry{shadowEntry: e, term: n.shadow.hard.Term})
 	w.counts.Commits++
-	held := func(id raft.ID) bool {
-		disk := &w.node(id).durable
-		return disk.holds(e.id) || disk.hard.Acked.Compare(e.id) >= 0
-	}
-	if decided := c.mayDecide(e.id); !slices.ContainsFunc(decided, func(by raft.Configuration) bool { return isQuorum(&by, held) }) {
-		w.fail("commit-is-durable", "node %d commits %v, which is not on the disks of a quorum of any of %v", n.id, e.id, decided)
-	}
+	c.checkHolders(n, e.id)
 	if c.samples++; c.samples%sampleEvery == 0 {
 		c.sample()
+	}
+}
+
+// checkHolders checks an entry that is committed for the first time. It must be on the disks of a quorum that would
+// vote for no log without it (fig. 8). A disk that has lost the entry counts if HardState.Acked records the
+// acknowledgement, because the node then elects no leader without the entry.
+func (c *checker) checkHolders(n *node, e raft.EntryID) {
+	w, decided := c.world, c.mayDecide(e)
+	// reach reports whether a quorum holds e in logs that end at least at last.
+	reach := func(last raft.EntryID) bool {
+		return slices.ContainsFunc(decided, func(by raft.Configuration) bool {
+			return isQuorum(&by, func(id raft.ID) bool {
+				disk := &w.node(id).durable
+				return disk.holds(e) && disk.last().Compare(last) >= 0 || disk.hard.Acked.Compare(last) >= 0
+			})
+		})
+	}
+	if !reach(e) {
+		w.fail("commit-is-durable", "node %d commits %v, which is not on the disks of a quorum of any of %v", n.id, e, decided)
+		return
+	}
+	for _, rival := range w.nodes {
+		if last := rival.durable.last(); last.Compare(e) > 0 && !rival.durable.holds(e) && !reach(last) {
+			w.fail("commit-is-final", "node %d commits %v, but node %d lacks it and can be elected with %v", n.id, e, rival.id, last)
+		}
 	}
 }
 

@@ -41,6 +41,7 @@
 //	promises-are-durable    a term, vote or acknowledgement is durable before it is sent
 //	promises-survive        a restarted node has all durable data, and does not vote twice in a term
 //	commit-is-durable       committed entries are durable on a quorum
+//	commit-is-final         no log that lacks a committed entry can win an election
 //	applied-is-durable      applied entries are durable in the node's own log
 //	quorums-intersect       the quorums of successive configurations intersect
 //	one-open-configuration  a leader changes only a configuration that is committed
