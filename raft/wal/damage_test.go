@@ -353,6 +353,7 @@ func FuzzRepair(f *testing.F) {
 	f.Add(4096, []byte{})
 	f.Add(4400, []byte{1, 2, 3})
 	f.Add(72, []byte{1})
+	f.Add(4207, []byte("0")) // resealed, a valid record has an invalid configuration
 	f.Add(4096+200, make([]byte, 3000))
 	f.Add(second, make([]byte, 88))
 	f.Add(second+24, bytes.Repeat([]byte{0xff}, 8))

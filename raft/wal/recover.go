@@ -249,7 +249,7 @@ func (w *WAL) replayOne(s *segment, later []*segment) (torn int64, err error) {
 			return 0, errRewritten
 		}
 		if err := w.index.add(&r, s, s.end); err != nil {
-			return 0, fmt.Errorf("%s at offset %d: %w", s.name, s.end, err)
+			return 0, &CorruptionError{Segment: s.name, Offset: s.end, First: r.before.Index + 1, Err: err}
 		}
 		newest = s.end
 		s.end += int64(r.length)
