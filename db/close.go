@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/durable"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -18,6 +19,7 @@ const entryWait = 500 * time.Millisecond
 // Close transfers the leadership to another voter if this node is the leader, and waits briefly for the end of running
 // requests and transactions, as long as ctx permits it. Then it ends all sessions and goroutines, and unlocks the data
 // directory. Acknowledged writes are durable in any case. Later calls wait for the first one and return its result.
+// It does not repeat the error that has stopped the node before: see Err.
 func (n *Node) Close(ctx context.Context) error {
 	return n.close(func() {
 		archived{n}.secure(ctx)
@@ -41,10 +43,14 @@ func (n *Node) Abort(context.Context) error {
 
 func (n *Node) close(before func()) error {
 	n.closing.Do(func() {
+		isReported := errors.Is(n.Err(), durable.ErrSyncFailed)
 		before()
 		n.life.End()
 		n.syncWatcher.Wait()
 		n.closeErr = n.closeParts()
+		if !isReported {
+			n.closeErr = errors.Join(n.closeErr, n.fuse.Err())
+		}
 		n.log.Info("node is down", "node", n.self.Node)
 	})
 	return n.closeErr
@@ -91,9 +97,8 @@ func (n *Node) closeParts() error {
 	if n.databases != nil {
 		errs = append(errs, n.databases.Close())
 	}
-	if err := n.fuse.Err(); err != nil { // also of the last checkpoint, whose failure SQLite ignores
+	if n.fuse.Err() != nil { // also of the last checkpoint, whose failure SQLite ignores
 		n.markFailedSync()
-		errs = append(errs, err)
 	}
 	errs = append(errs, n.dir.Close())
 	return errors.Join(errs...)

@@ -153,7 +153,6 @@ func TestOnlyNodeWithFullDisk(t *testing.T) {
 
 // TestDrillBrokenDisk proves that a node stops with an error when a sync fails, and that the other nodes continue.
 func TestDrillBrokenDisk(t *testing.T) {
-	long(t)
 	c := harness.StartCluster(t, 3)
 	ctx := harness.Timeout(t, harness.Patience)
 	w := startDrillWriters(t, 4, harness.ConfigOf(c))
