@@ -352,6 +352,7 @@ func FuzzRepair(f *testing.F) {
 	second := len(whole) - 4096
 	f.Add(4096, []byte{})
 	f.Add(4400, []byte{1, 2, 3})
+	f.Add(12, []byte("0\xf8|?y")) // another length and another cluster
 	f.Add(72, []byte{1})
 	f.Add(4207, []byte("0")) // resealed, a valid record has an invalid configuration
 	f.Add(4096+200, make([]byte, 3000))
@@ -374,7 +375,11 @@ func repairAny(t *testing.T, name string, content []byte) {
 	files := newDisk(1)
 	files.live[name] = &inode{live: content, dirty: map[int]bool{}}
 	i, errInspect := wal.Inspect(files, logDir)
-	w, _, err := wal.Open(options(files))
+	o := options(files)
+	if i.Node != 0 { // Inspect reads the log of any node, and the others only their own
+		o.Cluster, o.Node = i.Cluster, i.Node
+	}
+	w, _, err := wal.Open(o)
 	if err == nil {
 		closeLog(t, w)
 		if errInspect != nil || i.Damage != nil {
@@ -386,10 +391,10 @@ func repairAny(t *testing.T, name string, content []byte) {
 		t.Fatalf("Open returned %v, and Inspect %v", err, i.Damage)
 	}
 	for _, repair := range []func(wal.Options, raft.Base) (wal.Repaired, error){wal.Repair, wal.AcceptLoss} {
-		if _, err := repair(options(files), machineAt(4, 3, 1, 2, 3)); err != nil {
+		if _, err := repair(o, machineAt(4, 3, 1, 2, 3)); err != nil {
 			continue
 		}
-		w, _, err := wal.Open(options(files))
+		w, _, err := wal.Open(o)
 		if err != nil {
 			t.Fatalf("opening a repaired log: %v", err)
 		}
