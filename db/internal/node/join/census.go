@@ -63,11 +63,9 @@ func (c census) ask(ctx context.Context, entry string) []reply {
 	if err != nil {
 		return []reply{{from: entry, err: err}}
 	}
-	// Debian resolves the name of a machine to loopback, where a node with a network address may not listen.
-	mayBeOwnName := address.IsNetwork(entry) && address.IsNetwork(c.self) && address.Port(entry) == address.Port(c.self)
 	return task.InParallel(all, func(at netip.AddrPort) reply {
 		r := reply{from: at.String(), isIPv6: at.Addr().Is6()}
-		if c.isOwn(r.from) || mayBeOwnName && at.Addr().IsLoopback() {
+		if c.isOwn(r.from) || address.IsNetwork(entry) && c.isOwnLoopback(ctx, at) {
 			r.from, r.answer = c.self, c.own
 		} else if r.answer, r.err = c.query(ctx, r.from); r.err != nil && r.from != entry {
 			r.err = fmt.Errorf("%s: %w", entry, r.err)
@@ -77,6 +75,18 @@ func (c census) ask(ctx context.Context, entry string) []reply {
 }
 
 func (c census) isOwn(at string) bool { return at == c.self || c.isKnown != nil && c.isKnown(at) }
+
+// isOwnLoopback reports whether a name with a loopback address means this node. Debian resolves the name of a machine
+// to loopback, where a node with a network address may not listen. But if the node's own name leads to one loopback
+// address, the others can be those of its peers.
+func (c census) isOwnLoopback(ctx context.Context, at netip.AddrPort) bool {
+	isLoopback := func(at netip.AddrPort) bool { return at.Addr().IsLoopback() }
+	if !isLoopback(at) || !address.IsNetwork(c.self) || address.Port(at.String()) != address.Port(c.self) {
+		return false
+	}
+	own, _ := address.Resolve(ctx, c.network, c.self) // a name that only other machines know is not on loopback
+	return slices.Contains(own, at) || !slices.ContainsFunc(own, isLoopback)
+}
 
 func (c census) query(ctx context.Context, to string) (*joinpb.JoinAnswer, error) {
 	ctx, cancel := client.WithTimeout(ctx, queryTime)
