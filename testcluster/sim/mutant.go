@@ -28,7 +28,7 @@ import (
 //
 // A mutant can have several edits. Lines that begin with # are comments. The line "test" is for errors above the
 // consensus core, and those that no seed detects: it contains the test that must fail, and optional flags. The test is
-// in testcluster/whole, unless a line "package" names another directory. Without a test, the seeds of this package's
+// in testcluster/whole, unless a directory such as ./raft precedes it. Without a test, the seeds of this package's
 // simulator must detect the error. A line "seed" is for an error that few seeds detect. It names one that must do so,
 // and TestSeeds runs it without the error.
 //
@@ -38,10 +38,8 @@ type Mutant struct {
 	// Name is the name of the file without .txt.
 	Name        string
 	Bug, Caught string
-	// Test is the test that must fail, with its flags. If it is empty, TestSim must fail.
+	// Test is the test that must fail, with its directory and flags. If it is empty, TestSim must fail.
 	Test []string
-	// Package is the directory of Test, or "" for testcluster/whole.
-	Package string
 	// Seed is a seed of TestSim that detects the error, or 0.
 	Seed  int
 	Edits []Edit
@@ -129,8 +127,6 @@ func (m *Mutant) describe(line string) error {
 		m.Caught = text
 	case "test":
 		m.Test = strings.Fields(text)
-	case "package":
-		m.Package = text
 	case "seed":
 		var err error
 		if m.Seed, err = strconv.Atoi(text); err != nil {

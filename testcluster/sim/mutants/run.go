@@ -4,11 +4,11 @@ package main
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"path"
 	"strings"
 	"time"
 
@@ -48,9 +48,11 @@ func (v verdict) String() string {
 
 // test runs a mutant.
 func (r *runner) test(ctx context.Context, m *sim.Mutant) (v verdict, err error) {
-	simulator, control := coreSimulator, controlOf(*m)
-	if len(m.Test) > 0 {
-		simulator = cmp.Or(m.Package, wholeSimulator)
+	simulator, control, test := coreSimulator, controlOf(*m), m.Test
+	if len(test) > 1 && strings.HasPrefix(test[0], "./") {
+		simulator, test = path.Clean(test[0]), test[1:]
+	} else if len(test) > 0 {
+		simulator = wholeSimulator
 	}
 	var t trial
 	if t.mutant, err = r.builder.build(ctx, simulator, m); err != nil {
@@ -59,8 +61,8 @@ func (r *runner) test(ctx context.Context, m *sim.Mutant) (v verdict, err error)
 	if t.sound, err = r.builder.build(ctx, simulator, &control); err != nil {
 		return v, err
 	}
-	if len(m.Test) > 0 {
-		return r.tryTest(ctx, t, m.Test)
+	if len(test) > 0 {
+		return r.tryTest(ctx, t, test)
 	}
 	if m.Seed != 0 {
 		if _, err := v.advance(ctx, r, t, m.Seed, 1); err != nil {
