@@ -8,22 +8,21 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/raft/wal"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
-// TestDrillTransactionsMemory proves that the memory of nodes does not grow under transactions of both kinds. It runs beside
-// TestDrillTransactions on a cluster of its own, because the processes of that test do not live long enough to show a leak.
+// TestDrillTransactionsMemory proves that the memory of nodes does not grow under transactions of both kinds. The
+// processes of TestDrillTransactions do not live long enough to show a leak.
 func TestDrillTransactionsMemory(t *testing.T) {
 	t.Parallel()
 	const (
 		clients, samples = 16, 200
+		// A quarter of the commits fills the caches, of which the result chains hold the most entries.
+		commits = 4 * (64 << 10)
 		// The heap of a collected language varies, so that a tenth and slackKiB more are no growth.
 		slackKiB = 4 << 10
 	)
@@ -34,12 +33,13 @@ func TestDrillTransactionsMemory(t *testing.T) {
 			"create index recent_client on recent(client)",
 			"insert into account with recursive n(i) as (select 0 union all select i + 1 from n where i < 99) select i, 0 from n")
 	}
-	// The load alone would need 20,000 commits to fill the cache of the log, which a busy machine reaches late.
-	const fillBytes = 96 << 10
-	fill := "update account set balance = 0 where id = length('" + strings.Repeat("x", fillBytes) + "')"
-	nodes[0].Exec(slices.Repeat([]string{fill}, 2*wal.DefaultCacheBytes/fillBytes)...)
 	stop := make(chan struct{})
 	var group sync.WaitGroup
+	finish := sync.OnceFunc(func() {
+		close(stop)
+		group.Wait()
+	})
+	defer finish()
 	committed := make(progress, len(databases))
 	for client := range clients {
 		database := client % len(databases)
@@ -63,16 +63,14 @@ func TestDrillTransactionsMemory(t *testing.T) {
 	}
 	kib := make([][]int, len(nodes))
 	for range samples {
-		<-time.After(*transactionsLast / samples)
+		harness.AwaitMore(t, commits/samples, "commits", committed.total)
 		for i, p := range nodes {
 			kib[i] = append(kib[i], Memory(t, p, "RssAnon"))
 		}
 	}
-	close(stop)
-	group.Wait()
-	line := fmt.Sprintf("seconds=%.0f committed=%d", transactionsLast.Seconds(), committed.total())
+	finish()
+	line := fmt.Sprintf("committed=%d", committed.total())
 	for i, p := range nodes {
-		// The other caches fill in the first quarter.
 		early, late := middle(kib[i][samples/4:samples/2]), middle(kib[i][samples*3/4:])
 		if early == 0 || late > early+early/10+slackKiB {
 			t.Errorf("%s has %d KiB in the second quarter and %d KiB in the last one: %v", p.Name, early, late, kib[i])
