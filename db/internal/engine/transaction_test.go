@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -410,6 +411,15 @@ func TestTransactionSpools(t *testing.T) {
 const workloadContent = `select (select group_concat(quote(id) || quote(a) || quote(b) || quote(c)) from main.ta), (select group_concat(quote(what) || quote(x) || quote(y)) from main.log),
 	(select group_concat(quote(body)) from main.ft), (select group_concat(name || coalesce(sql, '')) from main.sqlite_schema where name not like '\_rsqld%' escape '\')`
 
+// refusesRebuild reports whether a transaction has dropped the parents of the workload and failed for their children.
+// Rebuilds are checked only when their entry is applied.
+func refusesRebuild(r *model.Result, x *commandpb.Transaction) bool {
+	drops := func(s *commandpb.Step) bool {
+		return s.GetStatement().GetSql() == "drop table parent" && s.Extended == 0
+	}
+	return slices.ContainsFunc(x.Steps, drops) && strings.Contains(r.Err.Error(), "have lost their parents")
+}
+
 // Random transactions, run for a client on one replica, do the same when they are applied on five: nothing differs from
 // what the client was told, and the replicas differ in nothing, the one that ran them included.
 func TestEqualTransactions(t *testing.T) {
@@ -450,11 +460,18 @@ func TestEqualTransactions(t *testing.T) {
 			continue
 		}
 		l.command(&commandpb.Command{Body: &commandpb.Command_Transaction{Transaction: steps}})
-		if r := l.one(leader); r.Err != nil {
+		var before, after rows
+		_, unreadable := leader.Query(t.Context(), model.SessionValues{}, workloadContent, nil, &before)
+		switch r := l.one(leader); {
+		case r.Err == nil:
+			committed++
+		case !refusesRebuild(r, steps):
 			t.Fatalf("transaction %d was applied with %v (%s):\n%v", i, r.Err, r.SQL, steps)
+		case unreadable == nil:
+			saw = before.String() // nothing of it may remain
+		default:
+			continue
 		}
-		committed++
-		var after rows
 		if _, err := leader.Query(t.Context(), model.SessionValues{}, workloadContent, nil, &after); saw != "" && (err != nil || after.String() != saw) {
 			t.Fatalf("transaction %d saw\n%s\nand came to\n%s\n(%v)\n%v", i, saw, after.String(), err, steps)
 		}
