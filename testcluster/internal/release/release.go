@@ -52,6 +52,10 @@ var All = []Release{
 		Commit: "3faeaf53e72113fb65869c4b97a0243015996ed1", Version: "0.5.0", Execution: 6,
 		Databases: true, ArchiveKey: true, Outages: true, BackupAll: true, Logins: true, Journals: true,
 	},
+	{
+		Commit: "144c98ff23228386a7e07704a574e2f5b40f0aad", Version: "0.6.0", Execution: 7,
+		Databases: true, ArchiveKey: true, Outages: true, BackupAll: true, Logins: true, Journals: true,
+	},
 }
 
 // Newest returns the last release.
