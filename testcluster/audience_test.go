@@ -1,7 +1,6 @@
 package testcluster_test
 
 import (
-	"os/exec"
 	"path"
 	"regexp"
 	"slices"
@@ -20,12 +19,9 @@ var notForUsers = regexp.MustCompile(`^Package \w+(, which)? is (for rsqld's own
 // TestAudience proves that a list of packages, which shows the first sentence of each, tells users which are for them.
 func TestAudience(t *testing.T) {
 	const format = `{{if ne .Name "main"}}{{.ImportPath}} {{.Doc}}{{end}}`
-	out, err := exec.Command("go", "list", "-f", format, module+"/...").Output()
-	if err != nil {
-		t.Fatalf("listing packages: %v", err)
-	}
+	out := goList(t, "-f", format, module+"/...")
 	missing := slices.Clone(forUsers)
-	for line := range strings.Lines(string(out)) {
+	for line := range strings.Lines(out) {
 		importPath, sentence, _ := strings.Cut(strings.TrimSpace(line), " ")
 		pkg := path.Clean("." + strings.TrimPrefix(importPath, module))
 		missing = slices.DeleteFunc(missing, func(p string) bool { return p == pkg })

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
 const module = "github.com/rsqld/rsqld"
@@ -51,15 +53,23 @@ var doors = map[string][]string{
 	"github.com/minio/":            {"db/archive/s3"},
 }
 
+// goList returns the output of go list.
+func goList(t *testing.T, args ...string) string {
+	t.Helper()
+	machine.DependOnSource()
+	out, err := exec.Command("go", append([]string{"list"}, args...)...).Output()
+	if err != nil {
+		t.Fatalf("go list %q: %v", args, err)
+	}
+	return string(out)
+}
+
 // TestFloors proves that every package imports only what floors and doors permit, and that the consensus core imports
 // only the standard library.
 func TestFloors(t *testing.T) {
-	out, err := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Imports " "}}`, module+"/...").Output()
-	if err != nil {
-		t.Fatalf("listing imports: %v", err)
-	}
+	out := goList(t, "-f", `{{.ImportPath}} {{join .Imports " "}}`, module+"/...")
 	unused := slices.Concat(floors...)
-	for line := range strings.Lines(string(out)) {
+	for line := range strings.Lines(out) {
 		fields := strings.Fields(line)
 		pkg := path.Clean("." + strings.TrimPrefix(fields[0], module))
 		folder, _ := folderOf(pkg)
@@ -104,15 +114,22 @@ func checkImport(t *testing.T, pkg, imported string) {
 // TestDriverNeedsNoSQLite proves that a program with only the driver and package control downloads no SQLite. `go mod tidy` also follows the tests of
 // the packages that the driver imports.
 func TestDriverNeedsNoSQLite(t *testing.T) {
-	list := func(args ...string) []string {
-		out, err := exec.Command("go", append([]string{"list", "-deps"}, args...)...).Output()
-		if err != nil {
-			t.Fatalf("listing imports: %v", err)
-		}
-		return strings.Fields(string(out))
-	}
+	list := func(args ...string) []string { return strings.Fields(goList(t, append([]string{"-deps"}, args...)...)) }
 	ours := slices.DeleteFunc(list(module+"/db/driver", module+"/db/control"), func(name string) bool { return !strings.HasPrefix(name, module) })
 	if slices.ContainsFunc(list(append([]string{"-test"}, ours...)...), func(name string) bool { return strings.HasPrefix(name, "modernc.org/") }) {
 		t.Errorf("one of these packages or its tests import SQLite: %v", ours)
+	}
+}
+
+// TestDriverLinksNoQUIC proves that an application with only the driver contains neither QUIC nor SQLite.
+func TestDriverLinksNoQUIC(t *testing.T) {
+	packages := strings.Fields(goList(t, "-deps", module+"/db/driver"))
+	if !slices.Contains(packages, "crypto/tls") {
+		t.Fatalf("the driver imports only %v", packages)
+	}
+	for _, name := range packages {
+		if strings.HasPrefix(name, "github.com/quic-go/") || strings.HasPrefix(name, "modernc.org/") {
+			t.Errorf("the driver imports %s", name)
+		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"os/exec"
 	"path"
 	"regexp"
 	"slices"
@@ -68,12 +67,9 @@ func TestReplicatedPackages(t *testing.T) {
 // all platforms.
 func replicatedFiles(t *testing.T) []string {
 	t.Helper()
-	out, err := exec.Command("go", "list", "-deps", module+"/db/internal/engine/writer").Output()
-	if err != nil {
-		t.Fatalf("listing imports: %v", err)
-	}
+	out := goList(t, "-deps", module+"/db/internal/engine/writer")
 	files := []string{"db/internal/engine/apply.go", "db/internal/engine/setapply.go", "db/internal/engine/setnamed.go"}
-	for pkg := range strings.FieldsSeq(string(out)) {
+	for pkg := range strings.FieldsSeq(out) {
 		dir, ours := strings.CutPrefix(pkg, module+"/")
 		if !ours || slices.Contains(notReplicated, dir) {
 			continue

@@ -48,4 +48,4 @@ jobs:
           go-version-file: go.mod
       - if: runner.os == 'Windows'
         run: choco install make sqlite --no-progress
-      - run: make build test
+      - run: make build test FRESH=1

@@ -16,6 +16,7 @@ import (
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
 	"github.com/rsqld/rsqld/testcluster/internal/launch"
 	"github.com/rsqld/rsqld/testcluster/machine"
+	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
 // Process is an rsqld process with a fixed address that can be killed and restarted.
@@ -68,6 +69,7 @@ func (p *Process) Launch() {
 	if p.listen != "" {
 		args = append(args, "--advertise", p.Address)
 	}
+	machine.DependOnSource() // RunTests has built the program
 	whole := slices.Concat(p.wrapper, []string{cmp.Or(p.program, Binary)}, args)
 	command := exec.Command(whole[0], whole[1:]...)
 	command.Stdout, command.Stderr = p.Logs, p.Logs

@@ -15,15 +15,14 @@ import (
 
 // launcher has the options that apply to each test program and not to the go command.
 type launcher struct {
-	kind, files   string
+	kind          string
 	seed, entries int
 }
 
 // asFlag returns the flag that makes go test start its programs through the job launch.
 func (l launcher) asFlag() (string, error) {
 	self, err := os.Executable()
-	return fmt.Sprintf(`-exec="%s" launch -pick=%s "-files=%s" -seed=%d -entries=%d`,
-		self, l.kind, l.files, l.seed, l.entries), err
+	return fmt.Sprintf(`-exec="%s" launch -pick=%s -seed=%d -entries=%d`, self, l.kind, l.seed, l.entries), err
 }
 
 // launch starts a test program. The working directory is that of its package.
@@ -31,7 +30,6 @@ func launch(args []string) error {
 	var l launcher
 	flags := flag.NewFlagSet("launch", flag.ContinueOnError)
 	flags.StringVar(&l.kind, "pick", "", "the kind of tests")
-	flags.StringVar(&l.files, "files", "", "the value of TMPDIR")
 	flags.IntVar(&l.seed, "seed", 0, "the seed of the first log")
 	flags.IntVar(&l.entries, "entries", 0, "the number of entries in all logs")
 	if err := flags.Parse(args); err != nil {
@@ -49,9 +47,6 @@ func launch(args []string) error {
 		}
 		// The selection comes first, so that the same flag on the command line overrides it.
 		program = slices.Insert(program, 1, selection)
-	}
-	if err := os.Setenv("TMPDIR", l.files); err != nil {
-		return err
 	}
 	if l.entries > 0 {
 		return l.applyLogs(program)

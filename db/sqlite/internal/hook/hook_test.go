@@ -11,10 +11,13 @@ import (
 	lib "modernc.org/sqlite/lib"
 
 	"modernc.org/libc"
+
+	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
 // The package is initialized before modernc.org/sqlite, because it waits for no package that the driver does not wait for.
 func TestImports(t *testing.T) {
+	machine.DependOnSource()
 	list := func(args ...string) []string {
 		out, err := exec.Command("go", append([]string{"list", "-f"}, args...)...).Output()
 		if err != nil {
