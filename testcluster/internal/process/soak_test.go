@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -42,31 +43,51 @@ func bench(t *testing.T, leader *Process, databases []string, clients string, du
 	return out[strings.LastIndex(out, "\n")+1:]
 }
 
-// TestDrillBesideLargeFile proves that another program that writes large files to the same file system causes no
-// election.
+// TestDrillBesideLargeFile proves that another program that writes large files to the same file system loses no row,
+// and delays clients little longer than it stalls the disk.
 func TestDrillBesideLargeFile(t *testing.T) {
 	nodes := Trio(t)
-	w := startDrillWriters(t, 4, configFor(nodes...))
-	w.awaitAcks(50)
+	l := openLedger(t, 4, drillDatabases(t, configFor(nodes...)), nodes...)
+	l.await(50)
 	leader := LeaderOf(t, nodes...)
-	before := TermOf(t, leader)
-	const size, least = 1 << 30, time.Minute
-	acked, begun, files := w.acked.total(), time.Now(), 0
-	for time.Since(begun) < least {
-		writeLarge(t, filepath.Join(filepath.Dir(leader.Data), "large"), size)
-		files++
+	before, dir := TermOf(t, leader), filepath.Dir(leader.Data)
+	stall := longestSync(t, filepath.Join(dir, "probe"), func() {
+		for begun := time.Now(); time.Since(begun) < time.Minute; {
+			writeLarge(t, filepath.Join(dir, "large"), 1<<30)
+		}
+		l.await(50)
+	})
+	l.close(nodes)
+	// All voters share the disk, so a failover waits for four syncs in turn: the stalled write, the candidate's term,
+	// a vote, and the repeated write.
+	const failover = 3 * time.Second
+	if l.longestPause() > failover+4*stall {
+		t.Errorf("the clients have paused for %v, and the disk only for %v", l.longestPause(), stall)
 	}
-	took := time.Since(begun)
-	w.awaitAcks(50)
-	after := TermOf(t, leader)
-	if after != before {
-		t.Errorf("the term changed from %d to %d beside a large file", before, after)
-	}
-	w.finish()
-	w.check(nodes...)
-	verified(t, nodes...)
-	report("beside_large_file elections=%d seconds=%.0f files=%d bytes_each=%d acked=%d",
-		after-before, took.Seconds(), files, size, w.acked.total()-acked)
+	report("beside_large_file elections=%d longest_sync=%v %v", TermOf(t, leader)-before, stall, l)
+}
+
+// longestSync returns the longest time that a small, synced write to a new file has taken during a function.
+func longestSync(t *testing.T, name string, during func()) (longest time.Duration) {
+	file, err := os.OpenFile(name, os.O_CREATE|os.O_WRONLY|os.O_SYNC, 0o600)
+	harness.Must(t, err)
+	defer file.Close()
+	var probing sync.WaitGroup
+	defer probing.Wait()
+	done := make(chan struct{})
+	defer close(done)
+	probing.Go(func() {
+		for tick := time.Tick(10 * time.Millisecond); !harness.IsClosed(done); <-tick {
+			begun := time.Now()
+			if _, err := file.WriteString("probe\n"); err != nil {
+				t.Error(err)
+				return
+			}
+			longest = max(longest, time.Since(begun).Round(time.Millisecond))
+		}
+	})
+	during()
+	return // the deferred calls wait for the last probe
 }
 
 // writeLarge writes a file at full speed, syncs it and removes it.
