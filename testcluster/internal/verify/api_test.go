@@ -29,7 +29,7 @@ func TestAPI(t *testing.T) {
 	}
 	current := export(t, root)
 	for _, r := range release.All {
-		if !withClients(r) {
+		if !withClients(r) || !isBuilt(r) {
 			continue
 		}
 		source, err := r.Source()

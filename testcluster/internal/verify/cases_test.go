@@ -18,8 +18,8 @@ import (
 // TestCases proves that a script which succeeds with a release succeeds with the checkout and prints the same, also if
 // only the node is upgraded. No expectation is written down, so no change can edit one.
 //
-// With -short, each case uses the newest release that offers it. Otherwise it uses all, and must fail with those that
-// it excludes.
+// A case must fail with the releases that it excludes. With -short, it uses an older release only if the newest does
+// not offer it.
 func TestCases(t *testing.T) {
 	t.Parallel()
 	current, err := checkout()
@@ -29,14 +29,12 @@ func TestCases(t *testing.T) {
 			t.Parallel()
 			got := c.run(t, current, current)
 			newest := versionOf(release.Newest())
-			if !c.isOfferedBy(newest) {
-				newest = min(newest, c.until)
-			}
 			if c.since > newest {
 				check(t, got.err) // no release offers it yet
 			}
 			for _, r := range release.All {
-				if withClients(r) && (!testing.Short() || versionOf(r) == newest) {
+				isNeeded := !testing.Short() || versionOf(r) == newest || !c.isOfferedBy(newest)
+				if withClients(r) && isBuilt(r) && isNeeded {
 					t.Run(r.Version, func(t *testing.T) { c.checkAgainst(t, r, current, got) })
 				}
 			}

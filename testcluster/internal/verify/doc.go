@@ -20,7 +20,7 @@
 //   - TestSource, TestModulesAreTidy: all modules and build tags pass vet, staticcheck and go mod tidy -diff.
 //
 // With -short, the tests of clients, the command line, routes and the rolling upgrade use only the newest release. The
-// API and the stores are always those of all releases. TestAPI, TestSource and TestModulesAreTidy start no node.
+// API and the stores are also those of 0.1.0. TestAPI, TestSource and TestModulesAreTidy start no node.
 // TestReleasedTests and TestToolchains run only without -short.
 //
 // The program of each release writes its stores during the test, and reads them to determine what the new program

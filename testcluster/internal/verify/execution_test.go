@@ -157,6 +157,25 @@ func (n *node) checkVersion6(t *testing.T) {
 	n.expect(t, "SELECT DISTINCT body = 'red fox' FROM searched", "1")
 }
 
+// version7Setting is a setting that execution version 6 does not have.
+const version7Setting = "cluster.remove_learners_after"
+
+// writeVersion7 stores a value that only execution version 7 computes, because there a series has the type INTEGER.
+func (n *node) writeVersion7(t *testing.T) {
+	t.Helper()
+	n.Run(t, "sql", "-c", `
+CREATE TABLE typed AS SELECT value FROM generate_series(1, 0);
+INSERT INTO typed VALUES ('007');
+INSERT INTO switched SELECT 'series', quote(value) FROM typed;
+DROP TABLE typed`)
+}
+
+// checkVersion7 checks the results of writeVersion7.
+func (n *node) checkVersion7(t *testing.T) {
+	t.Helper()
+	n.expect(t, "SELECT DISTINCT v FROM switched WHERE what = 'series'", "7")
+}
+
 // checkIncident checks that an incident of the release remains after its cause is gone.
 func (s *stores) checkIncident(t *testing.T, current programs) {
 	s.copy(t, s.file(stopped), s.node.Data)

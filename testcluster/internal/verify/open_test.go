@@ -104,6 +104,14 @@ func (s *stores) checkFeatures(t *testing.T, n *node, state string) {
 			t.Errorf("%s is %s, want on", version6Setting, got)
 		}
 	}
+	if s.old.Execution >= 7 {
+		for _, name := range s.lasting() {
+			n.in(name).checkVersion7(t)
+		}
+		if got := n.status(t, "setting."+version7Setting); got != "72h0m0s" {
+			t.Errorf("%s is %s, want 72h0m0s", version7Setting, got)
+		}
+	}
 }
 
 // checkUsers checks that old credentials permit what they did, and nothing more.

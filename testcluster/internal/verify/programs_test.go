@@ -89,6 +89,9 @@ func forReleases(t *testing.T, selects func(release.Release) bool, test func(t *
 			continue
 		}
 		t.Run(r.String(), func(t *testing.T) {
+			if !isBuilt(r) {
+				t.Skip("make verify tests this release")
+			}
 			t.Parallel()
 			current, err := checkout()
 			check(t, err)
@@ -107,6 +110,12 @@ func forClients(t *testing.T, test func(t *testing.T, old, current programs)) {
 		selects = func(r release.Release) bool { return r == release.Newest() }
 	}
 	forReleases(t, selects, test)
+}
+
+// isBuilt reports whether this run uses a release. So that the gate does not grow with each release, -short builds only
+// the newest, and the oldest whose stores open without `rsqld migrate`.
+func isBuilt(r release.Release) bool {
+	return !testing.Short() || r == release.Newest() || r == release.BeforeDatabases
 }
 
 // withClients selects the releases whose API, clients and peers must work.

@@ -80,6 +80,9 @@ func (s *stores) fill(t *testing.T, n *node, round string) {
 	if s.old.Execution >= 6 {
 		n.writeVersion6(t)
 	}
+	if s.old.Execution >= 7 {
+		n.writeVersion7(t)
+	}
 }
 
 func (s *stores) writeStopped(t *testing.T) {
@@ -97,6 +100,9 @@ func (s *stores) writeStopped(t *testing.T) {
 	}
 	if s.old.Execution >= 6 {
 		n.Run(t, "set", version6Setting+"=on")
+	}
+	if s.old.Execution >= 7 {
+		n.Run(t, "set", version7Setting+"=72h0m0s")
 	}
 	if s.feed {
 		n.Run(t, "set", "changes.keep=24h")
