@@ -26,6 +26,9 @@ func TestRevokeRole(t *testing.T) {
 	o.must("user revoke ann --role read") // a script may repeat it
 	o.must("user add bob")
 	mustContain(t, o.command("user revoke bob --role admin").output(t, 1), "no token with the role admin")
+	mustContain(t, o.command("user revoke bob --role read").output(t, 1), "no token with the role read")
+	o.must("user revoke bob")
+	o.must("user revoke bob --role read") // no access remains
 	expect(valid, admin, writer)
 	o.must("user revoke ann --role admin")
 	expect(revoked, admin)

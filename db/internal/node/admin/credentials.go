@@ -166,6 +166,7 @@ func (c *caller) revokeRole(ctx context.Context, term raft.Term, name, role stri
 	}
 	found := slices.DeleteFunc(slices.Clone(all), func(t userToken) bool { return !t.hasRole(role) })
 	user, _ := c.admin.engine.Users().Get(name)
+	keepsAccess := len(all) > 0 || user.Certified >= user.Since
 	switch isUserRole := uint32(user.Role) == storedRole(role); {
 	case isUserRole && len(found) == len(all):
 		everything := &commandpb.SetUser{Action: commandpb.SetUser_ACTION_REVOKE, User: &commandpb.User{Name: name}}
@@ -173,13 +174,26 @@ func (c *caller) revokeRole(ctx context.Context, term raft.Term, name, role stri
 	case isUserRole && user.Certified >= user.Since:
 		failed = fault.Protocol("%s has certificates with the role %s, which end only together with all tokens, and "+
 			"nothing was revoked: omit the role, or revoke single tokens by their ids", name, role)
-	case storedRole(role) > uint32(user.Role): // a demoted user keeps the credentials that the caller means
+	case storedRole(role) > uint32(user.Role), // a demoted user keeps the credentials that the caller means
+		len(found) == 0 && keepsAccess && !c.admin.hasRevoked(name, role):
 		failed = fault.Protocol("%s has no token with the role %s, and nothing was revoked: "+
 			"`rsqld user tokens %[1]s` lists them", name, role)
 	default:
 		for i := 0; failed == nil && i < len(found); i++ {
-			_, failed = c.proposeUser(ctx, term, system.Revocation(name, found[i].hash))
+			revocation := system.Revocation(name, found[i].hash)
+			revocation.Token.Role = storedRole(role)
+			_, failed = c.proposeUser(ctx, term, revocation)
 		}
 	}
 	return failed
+}
+
+// hasRevoked reports whether revokeRole has ended a token of a user with this role. A script may repeat that.
+func (ad *Admin) hasRevoked(name, role string) bool {
+	for _, t := range ad.engine.Users().Tokens() {
+		if t.User == name && system.IsRevoked(t.Expires) && uint32(t.Role) == storedRole(role) {
+			return true
+		}
+	}
+	return false
 }
