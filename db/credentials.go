@@ -42,6 +42,7 @@ func (n *Node) JoinToken() string {
 // node may be running. Anyone who can read the files of a voter, which include the authority's key, can use it to
 // regain access after all credentials are lost. Each connection gets a new certificate that is valid for ten minutes.
 func KeyHolder(data string) (credential *identity.Credential, address string, err error) {
+	data = datadir.Locate(data)
 	fail := func(err error) (*identity.Credential, string, error) {
 		return nil, "", fmt.Errorf("creating a credential from the keys in %s: %w", data, err)
 	}

@@ -10,11 +10,7 @@ import (
 
 // reportUnknown records an incident for each database that this start, an earlier one or a command has set aside.
 func (n *Node) reportUnknown() error {
-	dir, err := filepath.Abs(n.dir.File("db"))
-	if err != nil {
-		return err
-	}
-	all, err := files.ListUnknown(dir)
+	all, err := files.ListUnknown(n.dir.File("db"))
 	for _, u := range all {
 		remedy := "look whether you need its files, and delete the directory"
 		if u.File != "" {

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/internal/durable"
+	"github.com/rsqld/rsqld/db/userfile"
 	"github.com/rsqld/rsqld/raft/wal"
 )
 
@@ -39,10 +40,21 @@ type Object struct {
 // Directory returns a Store whose objects are files. A relative path does not follow changes of the working directory.
 func Directory(path string) Store {
 	d := directory{root: filepath.Clean(path), given: filepath.Clean(path)}
-	if root, err := filepath.Abs(path); err == nil { // otherwise each operation reports what is wrong
+	if root, err := userfile.Abs(path); err == nil { // otherwise each operation reports what is wrong
 		d.root = root
 	}
+	if other := userfile.Misread(path); other != "" && hasArchive(other) && !hasArchive(d.root) {
+		d.root = other
+	}
 	return d
+}
+
+// hasArchive reports whether a directory has the log or a snapshot of some cluster and epoch.
+func hasArchive(dir string) bool {
+	logs, _ := fs.Glob(os.DirFS(dir), "*/*/log") // the patterns are valid
+	snapshots, _ := fs.Glob(os.DirFS(dir), "*/*/snapshot")
+	isOfCluster := func(name string) bool { return strings.HasPrefix(strings.TrimLeft(name, "0123456789abcdef"), "/") }
+	return slices.ContainsFunc(append(logs, snapshots...), isOfCluster)
 }
 
 type directory struct{ root, given string }

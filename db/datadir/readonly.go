@@ -17,7 +17,7 @@ func OpenToRead(path string, writable ...string) (*Dir, Node, error) {
 	if !errors.Is(err, syscall.EROFS) && !errors.Is(err, fs.ErrPermission) {
 		return d, self, err
 	}
-	d, err = lockToRead(path)
+	d, err = lockToRead(Locate(path))
 	if err != nil {
 		return nil, self, err
 	}

@@ -10,5 +10,7 @@
 // therefore write a line to a pipe and wait for the answer. The end of compressed content is returned only after its checksum
 // was verified.
 //
+// [Abs] determines what the path of a user means.
+//
 // The package does not interpret the content. It does not check UTF-8, and guesses no encoding of 8 bits.
 package userfile

@@ -15,11 +15,13 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/datadir"
 )
 
 // announce prints the addresses of a node that has started, and commands that work as they are printed. shared is
 // the result of sharedFlags.
 func announce(w io.Writer, n *servedNode, config db.Config, shared string) {
+	config.Data = datadir.Locate(config.Data)
 	cluster := n.Cluster()
 	fmt.Fprintf(w, "%s\nnode %s (id %d) of cluster %s\n", product(), n.Name(), n.ID(), hex.EncodeToString(cluster[:]))
 	fmt.Fprintf(w, "listening on %s, data in %s\n", n.Address(), config.Data)

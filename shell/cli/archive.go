@@ -19,6 +19,7 @@ import (
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/userfile"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/shell/internal/tempdir"
 	"github.com/rsqld/rsqld/shell/repl"
@@ -81,6 +82,7 @@ func archiveCommand() command {
 						return err
 					}
 				}
+				o.data, o.work = userfile.Joinable(o.data), userfile.Joinable(o.work)
 				return e.archive(ctx, t, &o, args)
 			}
 		},

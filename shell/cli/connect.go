@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/control"
+	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/userfile"
 	"github.com/rsqld/rsqld/shell/repl"
 	"github.com/rsqld/rsqld/transport/identity"
 )
@@ -63,7 +64,7 @@ func connect(t target) (cluster, error) {
 	}
 	c := &driverCluster{config: config, connectors: map[string]*driver.Connector{}}
 	if t.held != nil && t.data != "" {
-		c.keys, err = filepath.Abs(t.data)
+		c.keys, err = userfile.Abs(datadir.Locate(t.data))
 	}
 	return c, err
 }

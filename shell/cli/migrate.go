@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/offline"
 )
 
@@ -29,7 +30,7 @@ func migrateCommand() command {
 					dirs = []string{defaultData}
 				}
 				for i := range dirs {
-					dirs[i] = filepath.Clean(dirs[i])
+					dirs[i] = filepath.Clean(datadir.Locate(dirs[i]))
 				}
 				slices.Sort(dirs)
 				return e.migrate(ctx, slices.Compact(dirs), *yes, *look)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/userfile"
 	"github.com/rsqld/rsqld/raft/wal"
 )
 
@@ -61,7 +62,7 @@ func (j *journal) load(head string) error {
 	case len(content) > maxJournalBytes:
 		return fmt.Errorf("it is too large for a journal, which has at most %d MiB", maxJournalBytes>>20)
 	case len(content) == 0:
-		return errors.Join(j.append(head), wal.OS().SyncDir(filepath.Dir(j.file.Name())))
+		return errors.Join(j.append(head), wal.OS().SyncDir(filepath.Dir(userfile.Joinable(j.file.Name()))))
 	}
 	if j.states, err = parseJournal(string(content), head); err != nil || strings.HasSuffix(string(content), "\n") {
 		return err

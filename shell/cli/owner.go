@@ -10,6 +10,9 @@ import (
 	"slices"
 
 	"github.com/spf13/pflag"
+
+	"github.com/rsqld/rsqld/db/datadir"
+	"github.com/rsqld/rsqld/db/userfile"
 )
 
 // A node usually runs as a user of its own, and operators run commands as root. What such a command creates in a node's
@@ -23,7 +26,7 @@ func nodeDirectories(flags *pflag.FlagSet, args []string) (dirs []string) {
 		if list, is := flag.Value.(pflag.SliceValue); is {
 			texts = append(texts, list.GetSlice()...)
 		} else if flag.Name == "data" && text != "" && (flags.Name() == "archive" || awaitsNode(text)) {
-			dirs = append(dirs, text) // the command creates a node
+			dirs = append(dirs, userfile.Joinable(text)) // the command creates a node
 		} else if text != "" {
 			texts = append(texts, text)
 		}
@@ -32,7 +35,7 @@ func nodeDirectories(flags *pflag.FlagSet, args []string) (dirs []string) {
 		if u, err := url.Parse(text); err == nil && u.Scheme == "file" && len(u.Path) > 1 {
 			dirs = append(dirs, u.Path)
 		}
-		for _, dir := range []string{text, filepath.Dir(text)} {
+		for _, dir := range []string{datadir.Locate(text), filepath.Dir(userfile.Joinable(text))} {
 			// A node that has always run as root keeps its keys to itself, whoever owns the directory.
 			if info, err := os.Stat(filepath.Join(dir, "node.json")); err == nil && !belongsToRoot(info) {
 				dirs = append(dirs, dir)

@@ -57,6 +57,7 @@ func addressesOfDefaultNode() string {
 
 // withDirectory completes a target by the node of --data. Its admin.pem is preferred to a credential from its keys.
 func (t target) withDirectory() (target, error) {
+	t.data = datadir.Locate(t.data)
 	if _, err := os.Stat(filepath.Join(t.data, "node.json")); err != nil {
 		return t, usageError("--data needs the data directory of a node: %w", err)
 	}

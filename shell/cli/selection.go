@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/driver"
 )
 
@@ -156,4 +157,6 @@ func selectionOf(flags *pflag.FlagSet) *selection {
 }
 
 // hasNode reports whether this user can see a node in a directory.
-func hasNode(dir string) bool { return dir != "" && isFile(filepath.Join(dir, "node.json")) }
+func hasNode(dir string) bool {
+	return dir != "" && isFile(filepath.Join(datadir.Locate(dir), "node.json"))
+}

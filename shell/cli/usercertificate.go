@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/rsqld/rsqld/db/control"
+	"github.com/rsqld/rsqld/db/userfile"
 	"github.com/rsqld/rsqld/shell/internal/wholefile"
 	"github.com/rsqld/rsqld/transport/identity"
 )
@@ -17,6 +18,7 @@ import (
 func (e *Environment) userCertificate(
 	ctx context.Context, t target, path, action, name string, o control.UserOptions,
 ) error {
+	path = userfile.Joinable(path)
 	isTaken, err := hasOtherContent(path)
 	if err != nil {
 		return usageError("--output cannot replace %s: %w", path, err)

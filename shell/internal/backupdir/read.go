@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/userfile"
 )
 
 // Backup is the backup whose manifest is in a directory.
@@ -25,6 +26,7 @@ type Backup struct {
 
 // Open reads the manifest in a directory.
 func Open(dir string) (*Backup, error) {
+	dir = userfile.Joinable(dir)
 	b := &Backup{dir: dir, Superseded: exists(filepath.Join(dir, incompleteName))}
 	path := filepath.Join(dir, manifestName)
 	text, err := readAtMost(path, maxManifestBytes)

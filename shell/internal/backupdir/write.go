@@ -17,6 +17,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/restore"
+	"github.com/rsqld/rsqld/db/userfile"
 	"github.com/rsqld/rsqld/raft/wal"
 	"github.com/rsqld/rsqld/shell/internal/wholefile"
 )
@@ -37,6 +38,7 @@ type Writer struct {
 // Begin begins a backup of a cluster in a directory, which it creates if necessary. A complete backup in it is an
 // error unless force is set.
 func Begin(dir string, cluster restore.Inventory, force bool) (_ *Writer, err error) {
+	dir = userfile.Joinable(dir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/rsqld/rsqld/db/userfile"
 	"github.com/rsqld/rsqld/raft/wal"
 )
 
@@ -112,7 +113,7 @@ func (w *File) Finish() error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("writing %s: %w", w.path, err), os.Remove(w.Name()))
 	}
-	return wal.OS().SyncDir(filepath.Dir(w.path))
+	return wal.OS().SyncDir(filepath.Dir(userfile.Joinable(w.path)))
 }
 
 // Drop removes the incomplete file.

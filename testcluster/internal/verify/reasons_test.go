@@ -6,4 +6,7 @@ package verify
 // member has the form Type.Member, and a dot is the package itself. A new release empties the list.
 type reason struct{ pkg, names, why string }
 
-var reasons = []reason{}
+var reasons = []reason{
+	{"db/userfile", "Abs Joinable Misread", "a path means the same to the node and to the commands"},
+	{"db/datadir", "Locate CheckUnique", "the node and the commands find what release 0.6.0 has stored behind a link"},
+}
