@@ -1,0 +1,80 @@
+package sqlite
+
+import "unsafe"
+
+// The sizes of direct reads in bytes. Their offsets and addresses are multiples of minWindow.
+const minWindow, maxWindow = 4 << 10, 256 << 10
+
+// readAhead serves reads of single pages from larger reads of a file, as far as that pays.
+//
+// SQLite walks one tree at a time, forwards or backwards. If the pages of many trees are interleaved, large reads would
+// fetch the whole file for each tree. So they must be earned: each page that SQLite takes permits the reading of a page
+// and a third. A tree without gaps then gets windows of maxWindow, and a scattered one little more than its own pages.
+//
+// Windows are never renewed: the caller must ignore pages that change.
+type readAhead struct {
+	readAt func(b []byte, offset int64) (int, error)
+	// recent and older are the large windows. There are two, because a walk goes to and fro at their edge. small takes
+	// the other reads, such as the visit of a distant interior page.
+	recent, older, small window
+	// credit is the number of bytes that may be read.
+	credit int64
+}
+
+// maxCredit is what a walk may waste when its tree becomes scattered.
+const maxCredit = 4 * maxWindow
+
+// window is a part of a file. The capacity of its content is its size, of which start is a multiple.
+type window struct {
+	start   int64
+	content []byte
+}
+
+func newWindow(size int) window {
+	buffer := make([]byte, size+minWindow)
+	return window{content: buffer[-uintptr(unsafe.Pointer(&buffer[0]))%minWindow:][:0:size]}
+}
+
+// reaches reports whether an offset is in the window, or within a margin around it.
+func (w *window) reaches(offset, margin int64) bool {
+	return w.start-margin <= offset && offset < w.start+int64(len(w.content))+margin
+}
+
+func newReadAhead(readAt func([]byte, int64) (int, error)) *readAhead {
+	return &readAhead{readAt, newWindow(maxWindow), newWindow(maxWindow), newWindow(minWindow), maxCredit}
+}
+
+// read fills a part of to with the bytes from an offset on. It returns 0 at the end of the file.
+func (r *readAhead) read(to []byte, offset int64) (int, error) {
+	w, err := r.windowAt(offset)
+	if err != nil || !w.reaches(offset, 0) {
+		return 0, err
+	}
+	n := copy(to, w.content[offset-w.start:])
+	r.credit = min(r.credit+int64(n+n/3), maxCredit)
+	return n, nil
+}
+
+func (r *readAhead) windowAt(offset int64) (*window, error) {
+	for _, w := range []*window{&r.recent, &r.older, &r.small} {
+		if w.reaches(offset, 0) {
+			return w, nil
+		}
+	}
+	if r.credit >= maxWindow && (r.recent.reaches(offset, maxWindow) || r.small.reaches(offset, maxWindow)) {
+		r.recent, r.older = r.older, r.recent
+		if r.load(&r.recent, offset) == nil { // a bad sector nearby may be unused
+			return &r.recent, nil
+		}
+	}
+	return &r.small, r.load(&r.small, offset)
+}
+
+// load moves a window to an offset.
+func (r *readAhead) load(w *window, offset int64) error {
+	size := int64(cap(w.content))
+	w.start, r.credit = offset-offset%size, max(r.credit-size, 0)
+	n, err := r.readAt(w.content[:size], w.start)
+	w.content = w.content[:n]
+	return err
+}
