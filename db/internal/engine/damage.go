@@ -16,8 +16,9 @@ import (
 type damage struct {
 	generation *files.Generation
 	err        error
-	// isPhysical reports that checkStructure has found damage too.
-	isPhysical atomic.Bool
+	found      time.Time
+	// recheck is the earliest time at which DismissDamage reads the file again. It is nil before the first failure.
+	recheck atomic.Pointer[time.Time]
 }
 
 // Damage returns the error of a read that found the current database corrupt, or nil. Applying entries may not touch
@@ -36,7 +37,9 @@ func (e *Engine) noteDamage(in *files.Generation, err error) {
 	if !model.Damaged(err) || model.Deterministic(err) || e.Damage() != nil || e.dismissed.Load().holds(in) {
 		return
 	}
-	e.damage.Store(&damage{generation: in, err: fmt.Errorf("a read found that the database is damaged: %w", err)})
+	e.damage.Store(&damage{
+		generation: in, found: time.Now(), err: fmt.Errorf("a read found that the database is damaged: %w", err),
+	})
 	e.log.Error("a read found that the database is damaged", "file", in.File(), "err", err)
 }
 
@@ -78,22 +81,32 @@ func (s *Set) DismissDamage(ctx context.Context) {
 	}
 }
 
-// DismissDamage forgets the damage that reads have found if the structure of the file is intact. Such a file has an
-// index that disagrees with its table. The caller has found that no copy from another node repairs it, so it is a fault
-// of the database and not of this node.
+// DismissDamage forgets the damage that reads have found if the structure of the file is intact. Then a read error has
+// passed, or an index disagrees with its table: SQLite reports both as corruption. The caller has found that no copy
+// from another node helps, and calls again while the damage lasts.
 func (e *Engine) DismissDamage(ctx context.Context) {
 	d := e.damage.Load()
-	if d == nil || d.generation != e.generation.Load() || d.isPhysical.Load() {
+	if d == nil || d.generation != e.generation.Load() {
+		return
+	}
+	began, due := time.Now(), d.recheck.Load()
+	if due != nil && began.Before(*due) {
 		return
 	}
 	if err := e.checkFile(ctx); err != nil {
-		d.isPhysical.Store(model.Damaged(err))
+		// The pauses grow with the age of the damage, and leave a disk that stays bad idle for most of the time.
+		pause := max(min(time.Since(d.found)/2, findingTime), 10*time.Since(began))
+		d.recheck.Store(new(time.Now().Add(pause)))
 		return
 	}
-	e.dismissed.Store(&finding{d.generation, time.Now()})
+	if due != nil {
+		e.log.Warn("the database can be read again: check the disk", "file", d.generation.File(), "err", d.err)
+	} else {
+		e.dismissed.Store(&finding{d.generation, time.Now()})
+		e.log.Error("the pages are intact, so a read has failed once, or an index disagrees with its table: "+
+			"run PRAGMA integrity_check in this database", "file", d.generation.File(), "err", d.err)
+	}
 	e.damage.CompareAndSwap(d, nil)
-	e.log.Error("an index disagrees with its table: run REINDEX in this database",
-		"file", d.generation.File(), "err", d.err)
 }
 
 // findingTime is how long a finding about a file holds. Without it, each failing statement would make the node read the
