@@ -10,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/node/admin"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/heal"
+	"github.com/rsqld/rsqld/db/internal/node/store"
 	"github.com/rsqld/rsqld/db/internal/node/verify"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -46,7 +47,7 @@ func (m archiveMember) CatchUp(ctx context.Context) error {
 // Advance drops an upload that cannot exist. All releases execute that, and it changes nothing.
 func (m archiveMember) Advance(ctx context.Context) error {
 	nothing := &commandpb.Command{Body: &commandpb.Command_DropUpload{DropUpload: &commandpb.DropUpload{Have: 1}}}
-	if failed := m.node.stores.Change(ctx, m.node.replica.Status().Term, nothing); failed != nil {
+	if failed := m.node.stores.Change(store.ForRoutine(ctx), m.node.replica.Status().Term, nothing); failed != nil {
 		return failed
 	}
 	return nil

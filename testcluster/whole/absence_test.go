@@ -196,3 +196,26 @@ func TestAdministrationWithAbsentLearner(t *testing.T) {
 		c.awaitReady()
 	})
 }
+
+// The expiry of a learner waits for an idle transaction, and does not hold up a node that joins meanwhile.
+func TestExpiryEndsNoTransaction(t *testing.T) {
+	t.Parallel()
+	Start(t, Options{Nodes: 3, Learners: 2}, func(c *Cluster) {
+		writer := c.Client(1)
+		c.must(writer.Control("set", "cluster.remove_learners_after=2s", "sql.transaction_time=2s"))
+		pauseBeside := func(lost *Node) {
+			c.must(writer.Exec("begin immediate; create table if not exists t(x); insert into t values(1)"))
+			lost.Kill()
+			time.Sleep(time.Minute)
+		}
+		pauseBeside(c.Node(2))
+		c.must(writer.Exec("commit"))
+		c.Eventually("the removal", func() bool { return !c.isMember(2) })
+
+		pauseBeside(c.Node(3))
+		began := time.Now()
+		if c.joinLearner(); time.Since(began) > 2*time.Second {
+			c.Errorf("a join takes %v", time.Since(began))
+		}
+	})
+}

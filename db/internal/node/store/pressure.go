@@ -1,6 +1,11 @@
 package store
 
-import "context"
+import (
+	"context"
+	"time"
+
+	"github.com/rsqld/rsqld/db/internal/node/fault"
+)
 
 // pressure says which holders a waiter ends. Each value includes the earlier ones.
 type pressure uint8
@@ -35,4 +40,23 @@ func pressureOf(ctx context.Context) pressure {
 		return p
 	}
 	return ofWriter
+}
+
+// enterPassively is enter for routine work that delays other work of the node. It keeps its place only while writers
+// wait too, because nothing else limits the time of the holder.
+func (l *fairLock) enterPassively(ctx context.Context) *fault.Error {
+	w := l.enqueue(newWaiter(nil, noPressure))
+	for {
+		select {
+		case <-w.ready:
+			return nil
+		case <-ctx.Done():
+			return l.cancelWait(ctx, w)
+		case <-time.After(briefTime):
+			if _, waiting := l.heldBy(l.currentHolder()); waiting == noPressure {
+				l.withdraw(w)
+				return fault.Busy(ErrNotIdle.Error())
+			}
+		}
+	}
 }

@@ -66,11 +66,16 @@ func (ss *Stores) drain(ctx context.Context) *fault.Error {
 // called. The caller may change the members meanwhile, whose entries only default applies. If the change can depose this leader,
 // which ends the transactions of all databases, it waits for all write locks.
 func (ss *Stores) BetweenTransactions(ctx context.Context, deposes bool) (leave func(), failed *fault.Error) {
-	only := []*Store{ss.first}
-	if deposes {
-		only = nil
+	const purpose = "a change of the members"
+	release := ss.first.writeLock.leave
+	switch {
+	case deposes:
+		release, failed = ss.lock(ctx, purpose, false)
+	case pressureOf(ctx) == noPressure:
+		failed = ss.first.writeLock.enterPassively(ctx)
+	default:
+		release, failed = ss.lock(ctx, purpose, false, ss.first)
 	}
-	release, failed := ss.lock(ctx, "a change of the members", false, only...)
 	if failed != nil {
 		return nil, failed
 	}

@@ -71,6 +71,7 @@ func (r *fileState) idle(u system.Upload, now time.Time) time.Duration {
 // RemoveAbandoned removes abandoned uploads and copies while this node is the leader. It finds an upload while the files of its
 // database are open, and watches it from then on.
 func (ss *Stores) RemoveAbandoned(ctx context.Context) {
+	ctx = ForRoutine(ctx)
 	watched := make(map[*Store]bool)
 	for {
 		for _, e := range ss.databases.Awake() {
