@@ -137,3 +137,11 @@ func garbage(t *testing.T) string {
 	}
 	return path
 }
+
+func TestSpacesAroundAddresses(t *testing.T) {
+	for _, dsn := range []string{"a, b:7", "a ,b:7\r", " rsqld://a, b:7/shop \r\n", "a,b:7?level=strong\r"} {
+		if config, err := ParseDSN(dsn); err != nil || strings.Join(config.Addresses, ",") != "a:4001,b:7" {
+			t.Errorf("%q has the addresses %q, %v", dsn, config.Addresses, err)
+		}
+	}
+}

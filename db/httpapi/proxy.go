@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -44,6 +45,7 @@ type ProxyOptions struct {
 //
 // Unless cluster chooses other nodes, the sessions follow the leader.
 func NewProxy(cluster driver.Config, o ProxyOptions) (*API, error) {
+	o.Fingerprint = strings.TrimSpace(o.Fingerprint)
 	if err := o.check(cluster); err != nil {
 		return nil, err
 	}

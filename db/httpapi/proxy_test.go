@@ -343,5 +343,7 @@ func TestProxyRefusals(t *testing.T) {
 	fields := strings.Split(writer, "_")
 	short := func(r *http.Request) { r.SetBasicAuth("w", fields[3]) }
 	proxyOf(s, httpapi.ProxyOptions{}).expect("GET", "/db/query?q=select+7", short, 401, "--fingerprint")
-	proxyOf(s, httpapi.ProxyOptions{Fingerprint: fields[2]}).expect("GET", "/db/query?q=select+7", short, 200, "[[7]]")
+	for _, given := range []string{fields[2], fields[2] + " \r"} {
+		proxyOf(s, httpapi.ProxyOptions{Fingerprint: given}).expect("GET", "/db/query?q=select+7", short, 200, "[[7]]")
+	}
 }
