@@ -3,7 +3,6 @@ package session
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/read"
@@ -135,25 +134,4 @@ func (e *execution) runQuery(ctx context.Context, query func() (read.QueryDone, 
 		return e.out.Err
 	}
 	return e.finish(&sqlpb.Done{Index: uint64(done.Index)})
-}
-
-// limitStall closes the session if a read does not end within stallGrace after ctx or deadline. Only a client that does not
-// read its rows can delay it that long. The caller calls ended when the read has ended.
-func (s *Session) limitStall(ctx context.Context, deadline time.Time) (ended func()) {
-	over := make(chan struct{})
-	ctx, cancel := context.WithDeadline(ctx, deadline)
-	unhook := context.AfterFunc(ctx, func() {
-		grace := time.NewTimer(stallGrace)
-		defer grace.Stop()
-		select {
-		case <-grace.C:
-			s.stream.Cancel(stalledCode)
-		case <-over:
-		}
-	})
-	return func() {
-		close(over)
-		unhook()
-		cancel()
-	}
 }
