@@ -20,6 +20,8 @@ import (
 const (
 	// startLookup limits the questions to DNS during the start of a member, which followAddress repeats.
 	startLookup = time.Second
+	// adviceLookup limits the questions to DNS during a survey, which takes a slow member for unreachable.
+	adviceLookup = 200 * time.Millisecond
 	// networkWait is how long a member waits for the address in Config.Listen, which a machine gets late in its boot.
 	networkWait = 2 * time.Minute
 	// maxLocateInterval is the time between two checks of a node's address while nothing changes.
@@ -159,6 +161,26 @@ func (n *Node) servesDefaultAddress(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, startLookup)
 	defer cancel()
 	return slices.Contains(n.addressRule().SparePorts(ctx, n.memberAddresses()), driver.DefaultPort)
+}
+
+// portAdvice tells how a node gets the default port that it has yielded, if no running member has it. The node does not
+// return by itself, because clients may know its present port.
+func (n *Node) portAdvice(ctx context.Context) []string {
+	place := n.place.Load()
+	port := address.Port(place.Address)
+	isListed := slices.ContainsFunc(n.config.Join, func(entry string) bool { return address.Port(entry) == port })
+	if !n.config.choosesAddress() || n.config.Advertise != "" || !n.listensOnAll || isListed || port == driver.DefaultPort {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, adviceLookup)
+	defer cancel()
+	running := slices.DeleteFunc(n.memberAddresses(), func(at string) bool { return !n.peers.IsConnected(at) })
+	if !slices.Contains(n.addressRule().SparePorts(ctx, running), driver.DefaultPort) {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s has port %s, because %s was taken when it joined. If clients or a firewall expect "+
+		"it there, remove any lost member at that address, and restart %[1]s with --listen %[3]s",
+		n.self.Name, port, place.OnPort(driver.DefaultPort).Address)}
 }
 
 // storeAddress writes the address to node.json, where the next start and clients on this machine find it.

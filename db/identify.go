@@ -145,7 +145,8 @@ func (n *Node) joinFromOwnPlace(ctx context.Context, conn *sockets) error {
 	err = n.runJoiner(joining, conn, !hasSystemPort && rule.HasChosenPort(place))
 	if errors.Is(err, join.ErrPortTaken) {
 		n.log.Warn("a stopped member with another name has this address, so the node takes another port: "+
-			"if that member is lost, run `rsqld remove` for it", "address", place.Address)
+			"if that member is lost, run `rsqld remove` for it, and restart this node with the address as --listen",
+			"address", place.Address)
 		hasSystemPort, err = true, n.listenAt(conn, place.OnPort("0"))
 		if err == nil {
 			err = n.runJoiner(joining, conn, false)

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"context"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -52,6 +53,8 @@ type Config struct {
 	Stores    *store.Stores
 	// Uploader returns that of the archive, or nil.
 	Uploader func() *archive.Uploader
+	// PortAdvice returns what an operator should know about the port of the node.
+	PortAdvice func(context.Context) []string
 	// AcceptsGaps reports whether all that the archive lacks is acknowledged.
 	AcceptsGaps func() bool
 	Incidents   *incident.List
@@ -94,6 +97,7 @@ type Reporter struct {
 	wal       *wal.WAL
 
 	acceptsGaps func() bool
+	portAdvice  func(context.Context) []string
 
 	// httpAddress is nil without an HTTP server.
 	httpAddress atomic.Pointer[httpAddress]
@@ -113,7 +117,7 @@ func New(c Config) *Reporter {
 		judge: c.Judge, members: c.Members, incidents: c.Incidents, acceptsGaps: c.AcceptsGaps,
 		measured: c.Measured, progress: c.Progress, replica: c.Replica, self: c.Self, sessions: c.Sessions,
 		space: c.Space, stores: c.Stores, tracer: c.Tracer, uploader: c.Uploader, verifier: c.Verifier, keeper: c.Keeper,
-		version: c.Version, volume: c.Volume, wal: c.WAL,
+		version: c.Version, volume: c.Volume, wal: c.WAL, portAdvice: c.PortAdvice,
 	}
 	rp.hub = watch.NewHub(source{rp})
 	return rp

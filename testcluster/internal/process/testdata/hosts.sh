@@ -71,6 +71,8 @@ node 5 rsqld -data own -join 10.0.0.1 -token @join-token
 kill $! && wait $!
 enter 5 rsqld -data other -join 10.0.0.1 -token @join-token >other.log 2>&1 &
 ready 10.0.0.5:4002
+advice() { on 1 rsqld status | sed -n 's/^advice: .* restart \(.* with --listen\)/\1/p'; }
+[ "$(advice)" = 'other with --listen 10.0.0.5:4001' ]
 rm -r 5/own
 node 5 rsqld -data own -join 10.0.0.1 -token @join-token
 [ "$(on 1 rsqld nodes | grep -c ',follower,10.0.0.5:')" = 2 ]
