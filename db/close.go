@@ -16,6 +16,21 @@ const closeWait = 2 * time.Second
 // entryWait is how long a closing node waits for the entry that it executes. The next start repeats it.
 const entryWait = 500 * time.Millisecond
 
+// Withdraw begins a planned stop, which Close completes and resume calls off. The node still serves all requests, but
+// is not ready, so neither a load balancer nor `rsqld status --may-stop` counts on it. A leader hands over, if that is
+// possible before ctx ends and without ending a transaction.
+func (n *Node) Withdraw(ctx context.Context) (resume func()) {
+	resume = n.cluster.AnnounceStop()
+	if ctx.Err() == nil && n.replica.Status().Role == raft.Leader {
+		archived{n}.secure(ctx)
+		n.members.HandOver(ctx)
+	}
+	return resume
+}
+
+// IsAlone reports whether the cluster has no other member.
+func (n *Node) IsAlone() bool { return len(n.memberAddresses()) == 0 }
+
 // Close transfers the leadership to another voter if this node is the leader, and waits briefly for the end of running
 // requests and transactions, as long as ctx permits it. Then it ends all sessions and goroutines, and unlocks the data
 // directory. Acknowledged writes are durable in any case. Later calls wait for the first one and return its result.
@@ -44,6 +59,7 @@ func (n *Node) Abort(context.Context) error {
 func (n *Node) close(before func()) error {
 	n.closing.Do(func() {
 		isReported := errors.Is(n.Err(), durable.ErrSyncFailed)
+		n.cluster.AnnounceStop()
 		before()
 		n.life.End()
 		n.syncWatcher.Wait()

@@ -41,7 +41,8 @@ func (n *Node) Status() Status { return Status(n.report.Status()) }
 func (s Status) Role() string { return report.Status(s).Role() }
 
 // Ready returns nil if the node can serve clients: it knows a leader, its disk has space, its data are at most as old as lag,
-// its replication is not stuck, and its clock is right. Otherwise the error is the reason. Ready returns within a second.
+// its replication is not stuck, its clock is right, and it is not stopping. Otherwise the error is the reason.
+// Ready returns within a second.
 func (n *Node) Ready(ctx context.Context, lag time.Duration) error {
 	if failed := n.report.CheckReady(ctx, lag, cluster.ReadyWait/2); failed != nil {
 		return publicError(failed)

@@ -69,6 +69,8 @@ type Condition struct {
 
 	// Connected contains the members that it can reach, including itself.
 	Connected []uint64 `json:"connected,omitempty"`
+	// Stopping is set during a planned stop, in which it serves and is not ready.
+	Stopping bool `json:"stopping,omitempty"`
 	// Changing is set while its newest configuration is joint or not committed.
 	Changing    bool      `json:"changing,omitempty"`
 	Free        uint64    `json:"free_bytes,omitempty"`
@@ -79,7 +81,7 @@ type Condition struct {
 	Healings []Healing `json:"healings,omitempty"`
 	// LongWrites are the running ones, the oldest first. Only the leader has any.
 	LongWrites []LongWrite `json:"long_writes,omitempty"`
-	// Advice says how applications could be faster. Unlike a warning, it does not affect Survey.Well.
+	// Advice says what could be better, such as the speed. Unlike a warning, it does not affect Survey.Well.
 	Advice []string `json:"advice,omitempty"`
 }
 

@@ -89,6 +89,7 @@ type API struct {
 	readiness readiness
 	pollers   pollers
 	stopping  atomic.Bool
+	resume    atomic.Pointer[func()] // ends the withdrawal of the node
 	members   members
 	likeHosts sync.Map // the names of the databases about which checkUnselected has warned
 	mux       *http.ServeMux
@@ -203,6 +204,9 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (a *API) Close() error {
 	a.members.closeIdle()
 	a.sessions.close()
+	if resume := a.resume.Load(); resume != nil { // a program may keep its node
+		(*resume)()
+	}
 	return nil
 }
 

@@ -24,26 +24,41 @@ const (
 	onceParameter = "once"
 )
 
-// Withdraw makes /readyz fail, and waits until the load balancers that poll it have noticed: for three of their checks,
-// but at most for 15 s or until ctx ends. Without such a balancer, it returns at once. All requests are still served. A
-// planned stop calls Withdraw, Drain and Server.Close in this order.
+// withdrawer is a Node that takes part in a planned stop, as [github.com/rsqld/rsqld/db.Node] does.
+type withdrawer interface {
+	Withdraw(context.Context) (resume func())
+	IsAlone() bool
+}
+
+// Withdraw makes the node not ready until Close, and waits until the load balancers that poll /readyz have noticed: for
+// three of their checks, but at most for 15 s or until ctx ends. A leader hands over meanwhile. Without such a balancer,
+// or without another member for it to use, Withdraw returns at once. All requests are still served. A planned stop
+// calls Withdraw, Drain and Server.Close in this order.
 func (a *API) Withdraw(ctx context.Context) {
-	a.stopping.Store(true)
 	wait := a.pollers.timeToNotice()
-	if wait == 0 {
-		return
+	if node, is := a.node.(withdrawer); is && node.IsAlone() {
+		wait = 0
 	}
-	a.log.Info("serving until the load balancers have noticed the stop", "wait", wait.Round(time.Millisecond))
-	select {
-	case <-time.After(wait):
-	case <-ctx.Done():
+	if wait > 0 {
+		a.log.Info("serving until the load balancers have noticed the stop", "wait", wait.Round(time.Millisecond))
 	}
+	a.withdrawFor(ctx, wait)
+}
+
+func (a *API) withdrawFor(ctx context.Context, wait time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	isFirst := !a.stopping.Swap(true)
+	if node, is := a.node.(withdrawer); is && isFirst {
+		a.resume.Store(new(node.Withdraw(ctx)))
+	}
+	<-ctx.Done()
 }
 
 // Drain refuses new transactions that span requests, and waits until the open ones or ctx have ended. It precedes
 // Server.Close.
 func (a *API) Drain(ctx context.Context) {
-	a.stopping.Store(true)
+	a.withdrawFor(ctx, 0)
 	hrana.Drain(ctx, a.libsql)
 }
 

@@ -1,11 +1,17 @@
 package httpapi_test
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/httpapi"
 	"github.com/rsqld/rsqld/testcluster/whole"
 )
@@ -13,7 +19,7 @@ import (
 // A node waits only for clients that still poll it, and serves new transactions meanwhile.
 func TestWithdraw(t *testing.T) {
 	const s = time.Second
-	whole.Start(t, whole.Options{Nodes: 1}, func(c *whole.Cluster) {
+	whole.Start(t, whole.Options{Nodes: 2, Learners: 1}, func(c *whole.Cluster) {
 		token := addUser(c, "shop")
 		for _, test := range []struct {
 			path   string
@@ -53,5 +59,61 @@ func TestWithdraw(t *testing.T) {
 			(&application{t: c.T, api: api, token: token}).must("begin", "commit")
 			api.Close()
 		}
+	})
+}
+
+// polledAPI returns an API whose withdrawal takes 13 s.
+func polledAPI(c *whole.Cluster, n *whole.Node) *httpapi.API {
+	api, err := httpapi.New(n.DB(), httpapi.Options{})
+	if err != nil {
+		c.Fatal(err)
+	}
+	for range 2 {
+		time.Sleep(4 * time.Second)
+		api.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("GET", "http://localhost/readyz", nil))
+	}
+	return api
+}
+
+func TestLoneNodeStopsAtOnce(t *testing.T) {
+	whole.Start(t, whole.Options{Nodes: 1}, func(c *whole.Cluster) {
+		api := polledAPI(c, c.Node(1))
+		defer api.Close()
+		began := time.Now()
+		if api.Withdraw(c.Context()); time.Since(began) > 0 {
+			c.Errorf("it has waited for %v", time.Since(began))
+		}
+	})
+}
+
+// No check counts on a stopping leader. It hands over as soon as that costs no transaction.
+func TestOneReadiness(t *testing.T) {
+	whole.Start(t, whole.Options{}, func(c *whole.Cluster) {
+		expect := func(err error, want string) {
+			c.Helper()
+			if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+				c.Errorf("got %v, want %q", err, want)
+			}
+		}
+		stopping, other := c.Leader(), c.Follower()
+		api, writer, admin := polledAPI(c, stopping), c.Client(stopping.Number()), c.Client(other.Number())
+		defer api.Close()
+		expect(writer.Exec("begin immediate; create table t(x)"), "")
+		var withdrawal sync.WaitGroup
+		defer withdrawal.Wait()
+		withdrawal.Go(func() { api.Withdraw(c.Context()) })
+		time.Sleep(4 * time.Second)
+		expect(admin.Control("demote", other.DB().Name()), "is stopping")
+		expect(writer.Exec("commit"), "")
+		if time.Sleep(time.Second); c.Leader() == stopping {
+			c.Error("it still leads")
+		}
+		expect(stopping.DB().Ready(c.Context(), time.Minute), "is stopping")
+		_, err := stopping.Control("health")
+		expect(err, "is stopping")
+		check, err := control.New(admin.Conn().Control).MayStop(c.Context(), other.DB().Name())
+		expect(cmp.Or(err, errors.New(check.Refusal)), stopping.DB().Name()+" is stopping")
+		expect(admin.Control("remove", other.DB().Name()), "is stopping")
+		stopping.Exec("insert into t values(1)")
 	})
 }

@@ -48,11 +48,7 @@ func (c *caller) mayStop(ctx context.Context, _ raft.Term, args []string) (*sess
 
 // condition implements the verb by which a peer asks for this node's part of a survey.
 func (c *caller) condition(ctx context.Context, _ raft.Term, _ []string) (*session.Table, *fault.Error) {
-	return rows.Encode(conditionRow{c.admin.report.Condition(ctx)}), nil
-}
-
-type conditionRow struct {
-	Condition control.Condition `column:"condition,json"`
+	return rows.Encode(cluster.ConditionRow{Condition: c.admin.report.Condition(ctx)}), nil
 }
 
 // view asks all members for their conditions. The result suffices for MayStop.
@@ -115,7 +111,7 @@ func (ad *Admin) conditionOf(ctx context.Context, id raft.ID) control.Condition 
 	}
 	ctx, cancel := context.WithTimeout(ctx, ad.cluster.AnswerTimeout(conditionTimeout))
 	defer cancel()
-	row, failed := cluster.QueryOne[conditionRow](ctx, ad.cluster, id, "condition")
+	row, failed := cluster.QueryOne[cluster.ConditionRow](ctx, ad.cluster, id, "condition")
 	if failed != nil && failed.Class == sqlpb.Class_CLASS_PROTOCOL {
 		return ad.earlierCondition(ctx, id)
 	}

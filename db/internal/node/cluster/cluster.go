@@ -49,6 +49,8 @@ type Cluster struct {
 
 	// lastLeader is the newest leader that this node has known, or 0.
 	lastLeader atomic.Uint64
+	// stops counts the calls of AnnounceStop that are in force.
+	stops atomic.Int32
 }
 
 // New returns a Cluster. It starts no goroutine.

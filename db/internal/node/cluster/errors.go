@@ -30,7 +30,10 @@ func (cl *Cluster) NoQuorum() *fault.Error {
 		return cl.disk.FullError("no node can lead")
 	}
 	why := fmt.Sprintf("this node can reach %d of %d voters", reached, voters)
-	switch {
+	switch outgoing := cl.replica.Status().Configuration.Outgoing; {
+	case len(outgoing) > 0 && cl.countReachable(outgoing) <= len(outgoing)/2:
+		why = fmt.Sprintf("an unfinished change of the members also needs a majority of the %d former voters, and this "+
+			"node can reach %d of them", len(outgoing), cl.countReachable(outgoing))
 	case reached == voters && voters > 1: // a connection counts until it times out
 		why = "no leader is elected yet, or this node has just been cut off from the others"
 	case reached > voters/2:

@@ -110,13 +110,17 @@ func (cl *Cluster) NameOf(id string) string {
 // ReachableVoters returns the number of voters that this node can reach, including itself, and the number of all
 // voters.
 func (cl *Cluster) ReachableVoters() (reached, voters int) {
-	configuration := cl.replica.Status().Configuration
-	for _, id := range configuration.Voters {
+	all := cl.replica.Status().Configuration.Voters
+	return cl.countReachable(all), len(all)
+}
+
+func (cl *Cluster) countReachable(ids []raft.ID) (reached int) {
+	for _, id := range ids {
 		if id == cl.self.Node || cl.endpoint.Connected(id) {
 			reached++
 		}
 	}
-	return reached, len(configuration.Voters)
+	return reached
 }
 
 // IsAbsentLearner reports whether a member has no vote and no connection with this node.

@@ -162,6 +162,9 @@ func (mg *Manager) makeVoter(ctx context.Context, id, instead raft.ID) *fault.Er
 func (mg *Manager) prepareVoter(ctx context.Context, id raft.ID) *fault.Error {
 	commit := mg.replica.Status().Commit
 	if len(mg.lagging(ctx, []raft.ID{id})) == 0 {
+		if len(mg.stopping(ctx, id)) > 0 {
+			return fault.Protocol("node %d is stopping: promote it when it is back", id)
+		}
 		return mg.trust.SendKey(ctx, id)
 	}
 	// A learner that has just stalled still counts as caught up.

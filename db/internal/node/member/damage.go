@@ -32,22 +32,18 @@ func (mg *Manager) avoidDamage(ctx context.Context) {
 		return
 	}
 	defer func() { mg.damagedSince = time.Now() }()
-	preferred, _ := mg.ranking()
-	candidates := slices.DeleteFunc(slices.Concat(preferred, mg.replica.Status().Configuration.Voters),
-		func(id raft.ID) bool { return id == mg.self.Node || !mg.hasCaughtUp(id) })
-	i := slices.Index(mg.checkHealth(ctx, candidates, mg.ownDamage()-1), true)
-	if i < 0 {
+	to := mg.readyVoter(ctx, mg.ownDamage()-1)
+	if to == 0 {
 		return
 	}
-	mg.log.Warn("transferring the leadership, because a database of this node is not repaired yet",
-		"peer", candidates[i])
+	mg.log.Warn("transferring the leadership, because a database of this node is not repaired yet", "peer", to)
 	bounded, cancel := context.WithTimeout(ctx, lullTimeout)
 	defer cancel()
 	if release, failed := mg.stores.Quiesce(bounded); failed == nil { // otherwise the transfer ends transactions
 		defer release()
 	}
-	if err := mg.replica.Transfer(ctx, candidates[i]); err != nil && ctx.Err() == nil {
-		mg.log.Warn("cannot transfer the leadership", "peer", candidates[i], "err", err)
+	if err := mg.replica.Transfer(ctx, to); err != nil && ctx.Err() == nil {
+		mg.log.Warn("cannot transfer the leadership", "peer", to, "err", err)
 	}
 }
 

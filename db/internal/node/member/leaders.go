@@ -102,6 +102,17 @@ func (mg *Manager) checkHealth(ctx context.Context, ids []raft.ID, mostDamaged i
 	})
 }
 
+// readyVoter returns a voter that has the log of this leader and passes checkHealth, a preferred one if possible, or 0.
+func (mg *Manager) readyVoter(ctx context.Context, mostDamaged int) raft.ID {
+	preferred, _ := mg.ranking()
+	candidates := slices.DeleteFunc(slices.Concat(preferred, mg.replica.Status().Configuration.Voters),
+		func(id raft.ID) bool { return id == mg.self.Node || !mg.hasCaughtUp(id) })
+	if i := slices.Index(mg.checkHealth(ctx, candidates, mostDamaged), true); i >= 0 {
+		return candidates[i]
+	}
+	return 0
+}
+
 // hasCaughtUp reports whether this node is the leader, and a peer has its log.
 func (mg *Manager) hasCaughtUp(id raft.ID) bool {
 	status := mg.replica.Status()

@@ -125,5 +125,10 @@ func (mg *Manager) checkMajority(ctx context.Context, leaves, comes raft.ID) *fa
 		return fault.Protocol("without node %d, %d of %d voters would have applied the log, which is not a majority: wait until node %d has caught up (.nodes shows its lag)",
 			leaves, having, len(after), behind[0])
 	}
+	current := slices.DeleteFunc(slices.Clone(after), func(id raft.ID) bool { return slices.Contains(behind, id) })
+	if stopping := mg.stopping(ctx, current...); len(current)-len(stopping) <= len(after)/2 {
+		return fault.Protocol("without node %d, the majority would need node %d, which is stopping: "+
+			"wait until it is back", leaves, stopping[0])
+	}
 	return nil
 }

@@ -33,8 +33,9 @@ func (rp *Reporter) Condition(ctx context.Context) control.Condition {
 		Changing:    status.Configuration.Joint() || status.ConfigurationIndex > status.Commit,
 		Certificate: rp.keyring.Identity().Certificate.Leaf.NotAfter,
 		Connected:   []uint64{uint64(rp.self.Node)},
+		Stopping:    rp.cluster.IsStopping(),
 		LongWrites:  rp.stores.LongWrites(),
-		Advice:      rp.stores.Advice(),
+		Advice:      append(rp.stores.Advice(), rp.portAdvice(ctx)...),
 	}
 	if space := rp.disk.SpaceOf(rp.self.Node); space != disk.UnknownSpace {
 		c.Free = uint64(space.Free)
@@ -69,6 +70,9 @@ func (rp *Reporter) Findings() (found []control.Warning) {
 	if work, _ := rp.databases.Applying(); work.Stalled {
 		add(survey.Stalled, fmt.Sprintf("makes no progress in applying the entries after %d", rp.replica.Applied()),
 			"check its disk; if that works, restart the node and report this fault")
+	}
+	if rp.cluster.IsStopping() {
+		add(survey.NotReady, stopping, "stop no other voter until it is back")
 	}
 	add(survey.Disk, rp.disk.Warning(), "enlarge its disk, or delete rows or other files")
 	add(survey.Certificate, rp.keyring.Warning(), "let it reach a voter, which renews the certificate")

@@ -54,12 +54,18 @@ func (rp *Reporter) isSuccessor() bool {
 	return slices.ContainsFunc(rp.engine.State().Removed, func(m system.Member) bool { return m.Address == rp.address() })
 }
 
-// CheckReady returns an error unless this node has applied the recently committed entries, its log and its disk have space, its
-// clock is right, it knows a leader, it has its vote, and its replication is not stuck. If its data are older than lag, it tries to catch up, at
-// most for wait.
+// stopping describes a node during its planned stop.
+const stopping = "is stopping"
+
+// CheckReady returns an error unless this node has applied the recently committed entries, its log and its disk have
+// space, its clock is right, it knows a leader, it has its vote, its replication is not stuck, and it is not stopping.
+// If its data are older than lag, it tries to catch up, at most for wait.
 func (rp *Reporter) CheckReady(ctx context.Context, lag, wait time.Duration) *fault.Error {
 	notReady := func(format string, args ...any) *fault.Error {
 		return &fault.Error{Class: sqlpb.Class_CLASS_STALE, Message: "not ready: " + fmt.Sprintf(format, args...)}
+	}
+	if rp.cluster.IsStopping() {
+		return notReady("this node %s", stopping)
 	}
 	if err := cmp.Or(rp.replica.Err(), rp.databases.Quarantined(), rp.engine.Damage()); err != nil {
 		return notReady("%v", err)

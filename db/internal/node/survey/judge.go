@@ -53,7 +53,10 @@ func rank(w control.Warning) int {
 }
 
 func (v *View) quorumWarnings() (warnings []control.Warning) {
-	if v.tolerates() < 0 {
+	if v.lacksFormerMajority() {
+		warnings = Quorum.Warn("an unfinished change of the members also needs a majority of the former voters: "+
+			v.absences(v.Configuration.Outgoing, 0), "repair these nodes; if they are lost for good, use `rsqld recover`")
+	} else if v.tolerates() < 0 {
 		warnings = Quorum.Warn("no majority of the voters is ready",
 			"repair the nodes below; if most voters are lost for good, use `rsqld recover`")
 	}
@@ -71,6 +74,8 @@ func (v *View) nodeWarnings() (warnings []control.Warning) {
 			remedy := "start it, or check its UDP port; if it is lost, add another node and use `rsqld remove`"
 			if v.Configuration.Learner(id) {
 				remedy += "; if learners come and go, set cluster.remove_learners_after"
+			} else if v.lacksFormerMajority() { // no further change can begin
+				remedy = "start it, or check its UDP port"
 			}
 			warnings = append(warnings, Unreachable.warnOf(n.Name, text, remedy)...)
 		}

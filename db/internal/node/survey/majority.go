@@ -39,6 +39,13 @@ func (v *View) tolerates() int {
 	return spare(v.Configuration.Voters)
 }
 
+// lacksFormerMajority reports whether a joint configuration cannot end for lack of the voters before the change.
+func (v *View) lacksFormerMajority() bool {
+	c := v.Configuration
+	isSilent := func(id raft.ID) bool { return v.node(id).Role == control.Unreachable }
+	return c.Joint() && len(slices.DeleteFunc(slices.Clone(c.Outgoing), isSilent)) < majority(c.Outgoing)
+}
+
 func majority(voters []raft.ID) int { return len(voters)/2 + 1 }
 
 // largestGroup returns the highest number of ready voters that one of them reaches, including itself, if one member is absent.
@@ -68,6 +75,8 @@ func (v *View) absences(voters []raft.ID, except raft.ID) string {
 		case id == except:
 		case n.Role == control.Unreachable:
 			reasons = append(reasons, n.Name+" does not answer")
+		case n.Stopping:
+			reasons = append(reasons, n.Name+" is stopping")
 		case !n.Ready:
 			reasons = append(reasons, n.Name+" is not ready")
 		}
