@@ -13,6 +13,10 @@ var (
 	parse     lib.TParse
 	preUpdate lib.TPreUpdate
 	walState  lib.TWal
+	indexInfo lib.THiddenIndexInfo
+	clause    lib.TWhereClause
+	term      lib.TWhereTerm
+	expr      lib.TExpr
 )
 
 // newest is the table of the newest SQLite in the program.
@@ -78,6 +82,16 @@ var newest = Table{
 			String: lib.OP_String, String8: lib.OP_String8, VOpen: lib.OP_VOpen, VUpdate: lib.OP_VUpdate,
 			Variable: lib.OP_Variable, Destroy: lib.OP_Destroy, FkCounter: lib.OP_FkCounter, Next: lib.OP_Next,
 			Prev: lib.OP_Prev, Transaction: lib.OP_Transaction,
+		},
+		Planner: Planner{
+			Clause: FieldOf(&indexInfo, &indexInfo.FpWC), Outer: FieldOf(&clause, &clause.FpOuter),
+			Terms: FieldOf(&clause, &clause.Fa), NTerms: FieldOf(&clause, &clause.FnTerm),
+			TermSize: reflect.TypeFor[lib.TWhereTerm]().Size(),
+			Expr:     FieldOf(&term, &term.FpExpr), Needs: FieldOf(&term, &term.FprereqRight),
+			Op: FieldOf(&expr, &expr.Fop), Flags: FieldOf(&expr, &expr.Fflags),
+			Left: FieldOf(&expr, &expr.FpLeft), Column: FieldOf(&expr, &expr.FiColumn),
+			OpIn: lib.TK_IN, OpColumn: lib.TK_COLUMN, HasSelect: lib.EP_xIsSelect,
+			Literal: lib.Xsqlite3_vtab_rhs_value,
 		},
 		Statements:    FieldOf(&handle, &handle.FpVdbe),
 		NSavepoint:    FieldOf(&handle, &handle.FnSavepoint),

@@ -27,9 +27,12 @@ type series struct {
 	ended        bool
 }
 
-func (c *Conn) installSeries(searches bool) error {
-	connect, bestIndex := seriesConnect, seriesBestIndex
-	if searches {
+func (c *Conn) installSeries(o Options) error {
+	connect, bestIndex := seriesConnect, seriesBestPlan
+	switch {
+	case o.ScannedSeries:
+		bestIndex = seriesBestIndex
+	case o.TypedSeries, c.lib.Extended.Planner.Literal == nil:
 		connect, bestIndex = seriesConnectTyped, seriesBestSearch
 	}
 	return c.createTableFunction(seriesName, seriesModule, lib.Tsqlite3_module{

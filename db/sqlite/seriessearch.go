@@ -29,29 +29,39 @@ var seriesConditions = []uint8{
 	lib.SQLITE_INDEX_CONSTRAINT_LE, lib.SQLITE_INDEX_CONSTRAINT_LT,
 }
 
-// seriesConnectTyped gives the value a type, so that the conditions which SQLite tests agree with comparedNumber.
+// seriesConnectTyped is xConnect under Options.TypedSeries.
 func seriesConnectTyped(tls *libc.TLS, db, _ uintptr, _ int32, _, table, _ uintptr) int32 {
 	return declareTableFunction(tls, db, table, "CREATE TABLE x(value INTEGER, start HIDDEN, stop HIDDEN, step HIDDEN)")
 }
 
-// seriesBestSearch adds the conditions on the value, or the rowid, and their order to the plan of seriesBestIndex.
+// seriesBestSearch is xBestIndex under Options.TypedSeries.
 func seriesBestSearch(tls *libc.TLS, table, plan uintptr) int32 {
 	if rc := seriesBestIndex(tls, table, plan); rc != lib.SQLITE_OK {
 		return rc
 	}
-	info := at[lib.Tsqlite3_index_info](plan)
+	searchSeries(at[lib.Tsqlite3_index_info](plan), func(_ int, op uint8) uint8 { return op })
+	return lib.SQLITE_OK
+}
+
+// searchSeries adds the conditions on the value, or the rowid, and their order to the plan of seriesBestIndex.
+// operator returns the comparison with which to search for a constraint, or 0 to leave the constraint to SQLite.
+func searchSeries(info *lib.Tsqlite3_index_info, operator func(i int, op uint8) uint8) {
 	usage := unsafe.Slice(at[lib.Tsqlite3_index_constraint_usage](info.FaConstraintUsage), info.FnConstraint)
 	arguments, conditions := bits.OnesCount32(uint32(info.FidxNum)), 0
 	for i, c := range unsafe.Slice(at[lib.Tsqlite3_index_constraint](info.FaConstraint), info.FnConstraint) {
-		position := slices.Index(seriesConditions, c.Fop) + 1
-		if c.FiColumn > 0 || position == 0 || c.Fusable == 0 || conditions == maxConditions {
+		if c.FiColumn > 0 {
+			continue
+		}
+		op := operator(i, c.Fop)
+		position := slices.Index(seriesConditions, op) + 1
+		if position == 0 || c.Fusable == 0 || conditions == maxConditions {
 			continue
 		}
 		info.FidxNum |= int32(position) << (conditionShift + conditions*conditionBits)
 		conditions++
 		usage[i].FargvIndex, usage[i].Fomit = int32(arguments+conditions), 1
 		info.FestimatedRows = max(1, info.FestimatedRows/4)
-		if c.Fop == lib.SQLITE_INDEX_CONSTRAINT_EQ {
+		if op == lib.SQLITE_INDEX_CONSTRAINT_EQ {
 			info.FestimatedRows = 1
 		}
 	}
@@ -60,7 +70,6 @@ func seriesBestSearch(tls *libc.TLS, table, plan uintptr) int32 {
 		info.FidxNum |= seriesAscends << min(order.Fdesc, 1)
 		info.ForderByConsumed = 1
 	}
-	return lib.SQLITE_OK
 }
 
 // comparedNumber converts an operand as a comparison with an integer column does. Other texts and blobs are larger than

@@ -155,6 +155,7 @@ type Statement struct {
 // Extended contains what only connections without Options.Basic use. The tables of releases up to 0.5.0 lack it.
 type Extended struct {
 	Opcodes Opcodes
+	Planner Planner
 
 	// Fields of sqlite3.
 	Statements             Field[uintptr] // pVdbe
@@ -182,6 +183,30 @@ type Extended struct {
 	StmtExplain func(tls *libc.TLS, stmt uintptr, mode int32) int32
 	StrICmp     func(tls *libc.TLS, a, b uintptr) int32
 	TraceV2     func(tls *libc.TLS, db uintptr, events uint32, callback, arg uintptr) int32
+}
+
+// Planner contains what generate_series uses of the query planner. The tables of releases up to 0.6.0 lack it.
+type Planner struct {
+	Clause Field[uintptr] // HiddenIndexInfo.pWC
+
+	// Fields of WhereClause.
+	Outer, Terms Field[uintptr] // pOuter, a
+	NTerms       Field[int32]
+
+	// The size and fields of WhereTerm.
+	TermSize uintptr
+	Expr     Field[uintptr]
+	Needs    Field[uint64] // prereqRight
+
+	// Fields of Expr, and their values.
+	Op             Field[uint8]
+	Flags          Field[uint32]
+	Left           Field[uintptr]
+	Column         Field[int16]
+	OpIn, OpColumn uint8  // TK_IN, TK_COLUMN
+	HasSelect      uint32 // EP_xIsSelect
+
+	Literal func(tls *libc.TLS, plan uintptr, constraint int32, value uintptr) int32 // vtab_rhs_value
 }
 
 // Opcodes contains operations of SQLite's virtual machine, without the prefix OP_. Most releases number them anew.
