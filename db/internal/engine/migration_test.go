@@ -129,6 +129,9 @@ func (m *migration) vary(rng *rand.Rand, form, player string) {
 			m.steps = slices.Concat([]string{"savepoint s"}, m.steps, []string{"rollback to s"},
 				m.steps[:rng.IntN(2)*len(m.steps)])
 		}
+	case 4:
+		m.steps = append(m.steps, "create table score as select * from goal", "drop table goal",
+			"create table member"+player, "insert into member select * from player", "drop table player")
 	}
 	for _, step := range []string{
 		"insert into sale values (9)", "insert into shop values (9)", "pragma defer_foreign_keys=on",

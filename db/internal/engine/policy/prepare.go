@@ -103,6 +103,8 @@ func (p *Preparer) prepare(text string) (stmt *sqlite.Stmt, rest string, err err
 	stmt, rest, err = p.prepareFirst(text)
 	if err == nil && p.Analysis.droppedTable != "" {
 		stmt, err = p.keepReferences(stmt)
+	} else if p.Analysis.droppedTable != "" {
+		err = p.explainDrop(text, err)
 	}
 	if err == nil && p.Analysis.IsAlter {
 		p.noteRenaming(text)

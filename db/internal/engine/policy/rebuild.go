@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -44,6 +45,29 @@ func (p *Preparer) keepReferences(stmt *sqlite.Stmt) (*sqlite.Stmt, error) {
 	}
 	stmt, _, err = p.Conn.Prepare(text)
 	return stmt, err
+}
+
+// explainDrop adds the remedy to the error of a DROP TABLE that compiles only without foreign keys. The actions on a
+// table with two parents need both, and an earlier rebuild may have dropped one.
+func (p *Preparer) explainDrop(text string, err error) error {
+	cause, ok := errors.AsType[*sqlite.Error](err)
+	if !ok || cause.Code != sqlite.CodeError || !p.Conn.ForeignKeys() ||
+		!model.NarrowedRebuilds.In(p.Analysis.version) {
+		return err
+	}
+	defer model.Suspend(p.Conn).Resume() // without foreign keys
+	statement, _ := sqltext.Split(text)
+	stmt, _, failed := p.Conn.Prepare(statement)
+	if model.Deterministic(failed) {
+		return err
+	} else if failed != nil {
+		return failed
+	}
+	_ = stmt.Finalize() // it has not run
+	explained := *cause
+	explained.Message += "; DROP TABLE cannot execute the actions of foreign keys: to rebuild tables, run " +
+		"PRAGMA foreign_keys=off on the same connection and before BEGIN"
+	return &explained
 }
 
 // Renaming contains the folded names of a table before and after ALTER TABLE.
@@ -137,8 +161,8 @@ type drop struct {
 	conn    *sqlite.Conn
 	table   storedTable
 	created NewTables
-	// isChecked reports whether the rule CheckedRebuilds applies.
-	isChecked bool
+	// isChecked and isNarrowed report whether the rules CheckedRebuilds and NarrowedRebuilds apply.
+	isChecked, isNarrowed bool
 	// key is a column of the table to which rows refer. findChild sets it.
 	key string
 }
@@ -146,7 +170,8 @@ type drop struct {
 func (p *Preparer) newDrop() drop {
 	return drop{
 		conn: p.Conn, table: storedTable{"main", p.Analysis.DroppedTable()}, created: p.NewTables,
-		isChecked: model.CheckedRebuilds.In(p.Analysis.version),
+		isChecked:  model.CheckedRebuilds.In(p.Analysis.version),
+		isNarrowed: model.NarrowedRebuilds.In(p.Analysis.version),
 	}
 }
 

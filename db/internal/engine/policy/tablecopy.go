@@ -75,8 +75,16 @@ func (d *drop) isCopy(other storedTable, columns []string) (bool, error) {
 	sameCount := fmt.Sprintf("(SELECT count(*) FROM %s) = (SELECT count(*) FROM %s)", d.table, other)
 	named := model.HasAffixes(other.name, d.table.name, newAffixes) ||
 		model.HasAffixes(d.table.name, other.name, oldAffixes)
+	trustsName := d.isChecked
+	if named && d.isNarrowed {
+		likeness, err := d.likeness(other, columns, theirs)
+		if err != nil {
+			return false, err
+		}
+		trustsName = likeness != Unrelated
+	}
 	switch fresh := d.created[other.name] && !d.created[d.table.name]; {
-	case named && (d.isChecked || similar || slices.Contains(shared, d.key)):
+	case named && (trustsName || similar || slices.Contains(shared, d.key)):
 		return true, nil
 	case fresh && similar:
 		return d.holds("EXISTS (SELECT 1 FROM %s)", other)

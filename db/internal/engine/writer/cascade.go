@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/policy"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
@@ -22,7 +23,9 @@ type cascade struct {
 	// views contains the definitions of the views, through which rows may have been copied.
 	views []string
 	// newer contains the folded names of the tables that were created after it, and that its actions do not reach.
-	newer    []string
+	newer []string
+	// likeness compares the newer tables with it. The default, SharesColumn, leaves a table under suspicion.
+	likeness map[string]policy.Likeness
 	children []changedChild
 }
 
@@ -107,6 +110,11 @@ func (w *Writer) beginCascade() (*cascade, error) {
 		return nil, err
 	}
 	c.newer = slices.DeleteFunc(c.newer, func(name string) bool { return slices.Contains(children, name) })
+	if c.byDefault && !w.migration.isAlone && w.Follows(model.NarrowedRebuilds) {
+		if c.likeness, err = w.compareNewer(table); err != nil {
+			return nil, err
+		}
+	}
 	if len(w.migration.cascades) == 0 {
 		c.views, err = w.definitionTexts("SELECT sql FROM main.sqlite_schema WHERE type = 'view' ORDER BY name")
 	}
@@ -114,6 +122,15 @@ func (w *Writer) beginCascade() (*cascade, error) {
 		c.lookalike, err = p.Lookalike()
 	}
 	return c, err
+}
+
+// compareNewer compares a table that is about to be dropped with the newer stored tables of users.
+func (w *Writer) compareNewer(table string) (map[string]policy.Likeness, error) {
+	stored, err := w.definitionTexts(newerTables+" AND rootpage AND substr(name, 1, 7) <> 'sqlite_'", table)
+	if err != nil {
+		return nil, err
+	}
+	return w.Preparer.Likenesses(slices.DeleteFunc(stored, model.IsInternal))
 }
 
 // endCascade follows the DROP TABLE, and records it if it has changed rows.
@@ -142,138 +159,6 @@ func (w *Writer) reportCascades(r *model.Result) {
 			model.AddCascade(r, model.Cascade{Table: c.table, Rows: rows})
 		}
 	}
-}
-
-// tracedCascade is a cascade with its tables in a lineage.
-type tracedCascade struct {
-	cascade
-	dropped *tracedTable
-	// changed has the order of children, and so has backups: the tables that had received their rows before.
-	changed []*tracedTable
-	backups [][]*tracedTable
-}
-
-// checkCascades returns an error if a cascade has turned out to be part of a rebuild.
-func (w *Writer) checkCascades() error {
-	cascades := w.migration.cascades
-	if len(cascades) == 0 {
-		return nil
-	}
-	l := newLineage()
-	for _, view := range cascades[0].views {
-		l.add(view, 0)
-	}
-	var done []tracedCascade
-	for i, sql := range w.migration.history {
-		if len(cascades) > 0 && cascades[0].position == i {
-			done, cascades = append(done, cascades[0].trace(l)), cascades[1:]
-		}
-		l.add(sql, i+1)
-	}
-	for _, c := range done {
-		if err := w.checkCascade(l, c); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// trace finds the tables of the cascade in a lineage of the statements before it.
-func (c cascade) trace(l lineage) tracedCascade {
-	t := tracedCascade{cascade: c, dropped: traced(l.main, c.table)}
-	for _, child := range c.children {
-		t.changed = append(t.changed, traced(l.main, child.name))
-		t.backups = append(t.backups, l.copiesOf(traced(l.main, child.name)))
-	}
-	if c.lookalike != "" {
-		traced(l.main, c.lookalike).sources[t.dropped] = true
-	}
-	return t
-}
-
-// isCopiedInto reports whether rows of the dropped table have reached a table with these origins.
-//
-// The statements do not show a copy that an earlier request has made, or one that has passed through the client. So any
-// table counts that has existed beside the dropped one and has then been renamed to it. Only a session that has asked
-// for foreign keys can put a table of its transaction in place, and keep the actions. In other sessions, any newer
-// table of an earlier request counts too.
-func (c tracedCascade) isCopiedInto(origins map[*tracedTable]bool) bool {
-	wasDropped := func(name string) bool { return slices.Contains(c.dropped.names, name) }
-	for t := range origins {
-		mayBeCopy := t.created == 0 || t.created <= c.position && c.byDefault
-		mayBeBackup := t.created == 0 && c.byDefault && slices.Contains(c.newer, t.name())
-		if t == c.dropped || mayBeBackup || mayBeCopy && slices.ContainsFunc(t.names[1:], wasDropped) {
-			return true
-		}
-	}
-	return false
-}
-
-// checkCascade checks each table that may have taken the place of the dropped one: by getting its name, or as a new
-// parent of a changed table.
-func (w *Writer) checkCascade(l lineage, c tracedCascade) error {
-	if successor := l.heir(c.dropped); successor != nil {
-		return w.checkSuccessor(l, c, successor)
-	}
-	for i, child := range c.children {
-		heir := l.heir(c.changed[i])
-		if heir == nil {
-			continue
-		}
-		parents, err := w.definitionTexts(parentsOf, heir.name())
-		if err != nil {
-			return err
-		}
-		for _, name := range parents {
-			parent := l.main[name]
-			if parent == nil || slices.Contains(child.parents, name) ||
-				slices.Contains(child.parents, parent.names[0]) {
-				continue
-			}
-			if err := w.checkSuccessor(l, c, parent); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// checkSuccessor returns an error if a table is a copy of the dropped one, and referring rows are lost.
-func (w *Writer) checkSuccessor(l lineage, c tracedCascade, successor *tracedTable) error {
-	origins := successor.origins()
-	if !c.isCopiedInto(origins) {
-		return nil
-	}
-	filled, err := w.hasRows(successor.name())
-	if err != nil {
-		return err
-	}
-	for i, child := range c.children {
-		heir := l.heir(c.changed[i])
-		if heir != nil && !heir.origins()[c.changed[i]] { // it was dropped, and created again without its rows
-			heir = nil
-		}
-		if heir == nil && origins[c.changed[i]] { // the copy has referred to its original
-			heir = successor
-		}
-		if heir == nil || heir.emptied > c.position || !filled && heir != successor {
-			continue
-		}
-		now, err := w.measureChild(heir.name())
-		if err != nil {
-			return err
-		}
-		sources := heir.origins()
-		usesBackup := slices.ContainsFunc(c.backups[i], func(t *tracedTable) bool { return sources[t] })
-		if !child.isWrittenAgain(now, usesBackup) {
-			return foreignKeyError(fmt.Sprintf(": DROP TABLE %s has deleted or changed %d referring rows of %s, "+
-				"although a copy has taken its place, so the transaction was rolled back; to keep these rows, run "+
-				"PRAGMA foreign_keys=off on the same connection and before BEGIN; if they should change, run "+
-				"DELETE FROM %[1]s before the DROP TABLE",
-				sqltext.QuoteName(c.table), child.changed(), sqltext.QuoteName(child.name)))
-		}
-	}
-	return nil
 }
 
 // isStored reports whether the main database has a table with a folded name that is not virtual.

@@ -15,13 +15,19 @@ func TestCascades(t *testing.T) {
 	const (
 		schema = `create table p(id integer primary key, n); create table c(p references p on delete cascade);
 			insert into p values (1, 'a'), (2, 'b'); insert into c values (1), (2);`
-		other   = "create table x(k integer primary key, l, m);"
-		copied  = other + "insert into x select id, upper(n), 0 from p;"
-		seeded  = other + "insert into x values (1, 2, 3);"
-		replace = "drop table p; alter table x rename to p;"
-		again   = "drop table p; create table p(id integer primary key);"
-		refill  = again + "insert into p select k from x;"
-		asked   = "pragma foreign_keys=on;"
+		other    = "create table x(k integer primary key, l, m);"
+		copied   = other + "insert into x select id, upper(n), 0 from p;"
+		seeded   = other + "insert into x values (1, 2, 3);"
+		replace  = "drop table p; alter table x rename to p;"
+		again    = "drop table p; create table p(id integer primary key);"
+		refill   = again + "insert into p select k from x;"
+		asked    = "pragma foreign_keys=on;"
+		saved    = "create temp table b as select * from c;"
+		moved    = "create table y(p references p); insert into y select * from c; drop table c;"
+		counted  = other + "insert into x select id, n, (select count(*) from c where p = id) from p;"
+		oneChild = "insert into c select rowid from p limit 1"
+		// Version 7 has the opposite outcome in the cases with this prefix.
+		narrowed = "narrowed: "
 	)
 	for name, test := range map[string]struct {
 		earlier, last string
@@ -62,13 +68,49 @@ func TestCascades(t *testing.T) {
 			"insert into x select id, n, 0 from p; drop table p", false},
 		"child dropped": {"", copied + replace + "drop table c", false},
 		"child reset":   {"", copied + replace + "drop table c; create table c(p)", false},
+
+		narrowed + "child moved":                 {"", copied + replace + moved, true},
+		narrowed + "child moved, requested keys": {"", asked + copied + replace + moved, true},
+		narrowed + "child counted and moved":     {"", counted + replace + moved, true},
+		narrowed + "child moved through a view": {"create view v as select * from c",
+			copied + replace + "create table y as select * from v; drop table c", true},
+		narrowed + "child merged": {"create table y(q); insert into y values (7), (8), (9)",
+			copied + replace + "update c set p = p; insert into y select * from c; drop table c", true},
+		narrowed + "child deduplicated": {"", copied + replace + saved +
+			"delete from c; insert into c select distinct * from b", true},
+		narrowed + "child folded in too late": {"", copied + replace +
+			"update p set m = (select count(*) from c); drop table c", true},
+		narrowed + "successor as backup":  {"", counted + replace + oneChild, true},
+		narrowed + "first copy as backup": {"", counted + refill + "insert into c select min(k) from x", true},
+		"converted backup, new child":     {copied, refill + oneChild, true},
+		"backup with new keys":            {other + "insert into x select -id, n, 0 from p", refill, true},
+
+		narrowed + "reload":                  {other + "insert into x values (7, 8, 9)", refill, false},
+		narrowed + "reload with old keys":    {seeded, refill + "insert into c select k from x", false},
+		narrowed + "reload without children": {seeded, refill + "insert into c select k from x where 0", false},
+
+		"child folded in": {"", counted + refill + "drop table c", false},
+		"child copied in time": {"", "create table y as select * from c;" + copied + replace +
+			"drop table c", false},
+		"restored, then moved": {"", saved + copied + replace +
+			"insert into c select * from b limit 1;" + moved, false},
+		"written, then moved":  {"", copied + replace + "insert into c values (1), (2);" + moved, false},
+		"emptied, then moved":  {"", copied + replace + "delete from c; insert into c values (1);" + moved, false},
+		"emptied and restored": {"", saved + copied + replace + "delete from c; insert into c select * from b", false},
+		"late copy discarded":  {"", copied + replace + moved + "drop table y", false},
+		"view of the child":    {"", copied + replace + "create view v as select * from c; delete from c", false},
+		"counted and restored": {"", saved + copied + replace + `create table log as select count(*) from c;
+			delete from c; insert into c select * from b`, false},
+		"backup joins the parent": {"", "create table b as select c.* from c join p on p = id;" + copied + replace +
+			"insert into c select * from b limit 1", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			forVersions(t, 6, func(t *testing.T, f *fixture) {
 				f.must(schema + test.earlier)
 				file := plainFile(f, asked+schema+test.earlier)
 				err := f.apply(f.request(test.last)).Err
-				if !test.loses || !f.Follows(model.CheckedRebuilds) {
+				isReversed := strings.HasPrefix(name, narrowed) && !f.Follows(model.NarrowedRebuilds)
+				if test.loses == isReversed || !f.Follows(model.CheckedRebuilds) {
 					f.check(err)
 					f.check(file.Exec(test.last))
 				} else if !strings.Contains(fmt.Sprint(err), `changed 2 referring rows of "c"`) {

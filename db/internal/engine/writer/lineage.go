@@ -1,6 +1,7 @@
 package writer
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -12,6 +13,17 @@ import (
 type lineage struct {
 	// main and temporary contain the tables by their current folded names.
 	main, temporary map[string]*tracedTable
+	// writes is in the order of the statements.
+	writes []tracedWrite
+}
+
+// tracedWrite is a statement that creates, fills, updates or empties a table.
+type tracedWrite struct {
+	number int
+	verb   sqltext.Token
+	target *tracedTable
+	// sources contains the tables that it reads, also through views.
+	sources map[*tracedTable]bool
 }
 
 type tracedTable struct {
@@ -22,10 +34,11 @@ type tracedTable struct {
 	created int
 	// emptied is the number of the last DELETE without a condition, or 0.
 	emptied int
+	isView  bool
 }
 
-func newLineage() lineage {
-	return lineage{make(map[string]*tracedTable), make(map[string]*tracedTable)}
+func newLineage() *lineage {
+	return &lineage{main: make(map[string]*tracedTable), temporary: make(map[string]*tracedTable)}
 }
 
 // traced returns the table of a schema with a name. A name that no statement has used yet may belong to an older table.
@@ -37,22 +50,32 @@ func traced(schema map[string]*tracedTable, name string) *tracedTable {
 }
 
 // add follows a statement that has succeeded.
-func (l lineage) add(sql string, number int) {
+func (l *lineage) add(sql string, number int) {
 	sql = sqltext.Skip(sql)
 	verb, s := sqltext.Verb(sql), sqltext.NewScanner(sql)
 	for s.Next().Pos < verb.Pos {
 	}
 	isTemporary := verb.Is("create") && s.Take("temp", "temporary")
+	ahead := s
+	isView := ahead.Take("view")
+	write := func(target *tracedTable, named map[*tracedTable]bool) {
+		maps.Copy(target.sources, named)
+		if !isView {
+			read := reach(named, func(t *tracedTable) bool { return t.isView })
+			l.writes = append(l.writes, tracedWrite{number, verb, target, read})
+		}
+	}
 	switch {
 	case verb.Is("insert", "replace", "update"):
 		if s.Take("or") {
 			s.Next()
 		}
 		s.Take("into")
-		l.addSources(traced(l.resolve(&s)), sql)
+		write(traced(l.resolve(&s)), l.sourcesOf(sql))
 	case verb.Is("delete") && s.Take("from"):
 		if t := traced(l.resolve(&s)); s.Rest() == "" {
 			t.emptied = number
+			write(t, nil)
 		}
 	case !s.Take("table", "view"):
 	case verb.Is("create"):
@@ -60,8 +83,9 @@ func (l lineage) add(sql string, number int) {
 		if isTemporary {
 			schema = l.temporary
 		}
-		traced(schema, name).created = number
-		l.addSources(schema[name], sql)
+		t := traced(schema, name)
+		t.created, t.isView = number, isView
+		write(t, l.sourcesOf(sql))
 	case verb.Is("drop"):
 		schema, name := l.resolve(&s)
 		delete(schema, name)
@@ -76,7 +100,7 @@ func (l lineage) add(sql string, number int) {
 }
 
 // resolve reads [IF [NOT] EXISTS] [SCHEMA.]NAME.
-func (l lineage) resolve(s *sqltext.Scanner) (schema map[string]*tracedTable, name string) {
+func (l *lineage) resolve(s *sqltext.Scanner) (schema map[string]*tracedTable, name string) {
 	for s.Take("if", "not", "exists") {
 	}
 	name = foldedName(s.Next())
@@ -91,8 +115,9 @@ func (l lineage) resolve(s *sqltext.Scanner) (schema map[string]*tracedTable, na
 	return l.main, name
 }
 
-// addSources adds the tables in the FROM clauses of a statement to the sources of its target.
-func (l lineage) addSources(target *tracedTable, sql string) {
+// sourcesOf returns the tables in the FROM clauses of a statement.
+func (l *lineage) sourcesOf(sql string) map[*tracedTable]bool {
+	sources := make(map[*tracedTable]bool)
 	inFrom := []bool{false} // for each level of parentheses
 	isTableNext := false
 	for s := sqltext.NewScanner(sql); ; {
@@ -100,7 +125,7 @@ func (l lineage) addSources(target *tracedTable, sql string) {
 		t, level := s.Next(), len(inFrom)-1
 		switch {
 		case t.Kind == sqltext.End:
-			return
+			return sources
 		case t.Text == "(":
 			inFrom = append(inFrom, isTableNext)
 		case t.Text == ")":
@@ -108,14 +133,14 @@ func (l lineage) addSources(target *tracedTable, sql string) {
 		case t.Is("from", "select", "values", "where", "group", "order", "limit", "returning"):
 			inFrom[level] = t.Is("from")
 		case isTableNext:
-			target.sources[traced(l.resolve(&before))] = true
+			sources[traced(l.resolve(&before))] = true
 		}
 		isTableNext = inFrom[len(inFrom)-1] && (t.Is("from", "join") || t.Text == "," || t.Text == "(")
 	}
 }
 
 // heir returns the table of the main database that is t, or has taken one of its names, or nil.
-func (l lineage) heir(t *tracedTable) *tracedTable {
+func (l *lineage) heir(t *tracedTable) *tracedTable {
 	for _, name := range slices.Backward(t.names) {
 		if l.main[name] != nil {
 			return l.main[name]
@@ -125,7 +150,7 @@ func (l lineage) heir(t *tracedTable) *tracedTable {
 }
 
 // copiesOf returns the other tables that have received rows of t so far, in any order.
-func (l lineage) copiesOf(t *tracedTable) (copies []*tracedTable) {
+func (l *lineage) copiesOf(t *tracedTable) (copies []*tracedTable) {
 	for _, schema := range []map[string]*tracedTable{l.main, l.temporary} {
 		for _, other := range schema {
 			if other != t && other.origins()[t] {
@@ -136,12 +161,38 @@ func (l lineage) copiesOf(t *tracedTable) (copies []*tracedTable) {
 	return copies
 }
 
+// holdersOf follows the rows that t has had after a statement, and returns the tables of the main database that have
+// them at the end. isRewritten reports that t was written before a statement has read them.
+func (l *lineage) holdersOf(t *tracedTable, after int) (holders []*tracedTable, isRewritten bool) {
+	holders = []*tracedTable{t}
+	isRead := false
+	for _, w := range l.writes {
+		switch {
+		case w.number <= after:
+		case w.verb.Is("delete"):
+			holders = slices.DeleteFunc(holders, func(h *tracedTable) bool { return h == w.target })
+		case slices.Contains(holders, w.target):
+			isRewritten = isRewritten || !isRead
+		case slices.ContainsFunc(holders, func(h *tracedTable) bool { return w.sources[h] }):
+			holders, isRead = append(holders, w.target), true
+		}
+	}
+	return slices.DeleteFunc(holders, func(h *tracedTable) bool { return l.main[h.name()] != h }), isRewritten
+}
+
 func (t *tracedTable) name() string { return t.names[len(t.names)-1] }
 
 // origins returns the table and all from which it has received rows, also through others.
 func (t *tracedTable) origins() map[*tracedTable]bool {
-	found := map[*tracedTable]bool{t: true}
-	for next := []*tracedTable{t}; len(next) > 0; next = next[1:] {
+	return reach(map[*tracedTable]bool{t: true}, func(*tracedTable) bool { return true })
+}
+
+// reach adds to a set the sources of those of its tables that pass a test, repeatedly, and returns it.
+func reach(found map[*tracedTable]bool, passes func(*tracedTable) bool) map[*tracedTable]bool {
+	for next := slices.Collect(maps.Keys(found)); len(next) > 0; next = next[1:] {
+		if !passes(next[0]) {
+			continue
+		}
 		for source := range next[0].sources {
 			if !found[source] {
 				found[source], next = true, append(next, source)

@@ -11,7 +11,7 @@ import (
 
 // Package policy can only guess whether a DROP TABLE belongs to a rebuild. The end of the transaction shows the truth,
 // so the writer checks both answers there: a wrong yes has left orphans (orphans.go), and a wrong no has deleted or
-// changed referring rows (cascade.go).
+// changed referring rows (cascade.go, successor.go).
 
 // migration contains what these checks need to know about the current entry or transaction.
 type migration struct {

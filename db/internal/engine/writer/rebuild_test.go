@@ -2,6 +2,7 @@ package writer
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -178,14 +179,26 @@ func contentOf(f *fixture, conn *sqlite.Conn) (content []string) {
 	return content
 }
 
-// From version 7 on, the name of a copy suffices.
+// In version 7 the name of a copy suffices. Later it also needs a column or a value of the table.
 func TestNamedCopy(t *testing.T) {
 	t.Parallel()
-	for version, posts := range map[uint32]int64{5: 0, 6: 0, 7: 2} {
-		f := newFixture(t, version)
-		f.must(blog + "create table new_user(mail)")
-		f.must("drop table user")
-		f.expect("select count(*) from post", posts)
+	for definition, posts := range map[string]map[uint32]int64{
+		"(mail)":             {5: 0, 6: 0, 7: 2, 8: 0},
+		"as select 'x' mail": {6: 0, 7: 2, 8: 0},
+		"(name, a, b)":       {6: 0, 7: 2, 8: 2},
+		"as select 'x' a, id b from user where id = 40":  {6: 0, 7: 2, 8: 2},
+		"as select -id a, name b from user where id = 2": {6: 0, 7: 2, 8: 2},
+		"as select -id a from user":                      {6: 2, 7: 2, 8: 2},
+	} {
+		for version, want := range posts {
+			t.Run(fmt.Sprint(definition, "/", version), func(t *testing.T) {
+				f := newFixture(t, version)
+				f.must(blog+`with n(i) as (select 3 union select i + 1 from n where i < 40)
+					insert into user(id) select i from n`, "create table new_user "+definition)
+				f.must("drop table user")
+				f.expect("select count(*) from post", want)
+			})
+		}
 	}
 }
 
@@ -225,4 +238,25 @@ func TestOrphansAreMetered(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	f.expect("select count(*) from new_user", 2)
+}
+
+// The actions on a link table do not compile once its other parent is gone. The error names a remedy that works.
+func TestRebuildOfTwoParents(t *testing.T) {
+	t.Parallel()
+	const rebuild = `alter table T rename to T_old; create table T(id primary key); insert into T select * from T_old;
+		drop table T_old;`
+	migration := strings.ReplaceAll(rebuild, "T", "a") + strings.ReplaceAll(rebuild, "T", "b")
+	forVersions(t, 7, func(t *testing.T, f *fixture) {
+		f.must(`create table a(id primary key); create table b(id primary key);
+			create table link(a references a on delete cascade, b references b on delete cascade)`)
+		got := fmt.Sprint(f.apply(f.request(migration)).Err)
+		if !strings.HasPrefix(got, "no such table: main.a_old") ||
+			strings.Contains(got, "foreign_keys=off") != f.Follows(model.NarrowedRebuilds) {
+			t.Errorf("got %s", got)
+		}
+		f.must("pragma foreign_keys=off;"+migration, "create view v as select 1")
+		if err := f.apply(f.request("drop table v")).Err; err == nil || strings.Contains(err.Error(), "foreign") {
+			t.Errorf("the drop of a view returns %v", err)
+		}
+	})
 }
