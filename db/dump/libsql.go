@@ -70,32 +70,16 @@ func vectorIndex(statement string) (name string, is bool) {
 	if _, is := vector.ParseIndex(statement); !is {
 		return "", false
 	}
-	s := sqltext.NewScanner(statement)
-	s.Take("create")
-	s.Take("unique")
-	s.Take("index")
-	return createdName(&s), true
+	return sqltext.ParseHead(statement).Name, true
 }
 
 // filledTable returns the folded name of the table that a statement of a dump creates, indexes or inserts into, or an empty string.
 func filledTable(statement string) (name string) {
-	s := sqltext.NewScanner(statement)
-	switch first, second := s.Next(), s.Next(); {
-	case first.Is("insert") && second.Is("into"), first.Is("create") && second.Is("table"):
-		name = createdName(&s)
-	case first.Is("create") && second.Is("index"):
-		if createdName(&s); s.Take("on") {
-			name, _ = s.Next().Name()
-		}
+	switch h := sqltext.ParseHead(statement); {
+	case h.Verb.Is("insert"), h.Verb.Is("create") && h.Object.Is("table"):
+		name = h.Name
+	case h.Object.Is("index"):
+		name = h.Table
 	}
 	return sqltext.FoldName(name)
-}
-
-// createdName reads a name, which may follow IF NOT EXISTS.
-func createdName(s *sqltext.Scanner) string {
-	if after := *s; after.Take("if") && after.Take("not") && after.Take("exists") {
-		*s = after
-	}
-	name, _ := s.Next().Name()
-	return name
 }

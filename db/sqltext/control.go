@@ -1,7 +1,5 @@
 package sqltext
 
-import "strings"
-
 // Control is the effect of a statement on the transaction of a session.
 type Control int
 
@@ -61,18 +59,7 @@ func ParseControl(text string) Control {
 
 // SetsForeignKeys reports whether the first statement of a text is a PRAGMA foreign_keys with a value. It has no effect
 // in a transaction.
-func SetsForeignKeys(text string) bool {
-	s := NewScanner(Skip(text))
-	if !s.Take("pragma") {
-		return false
-	}
-	name, _ := s.Next().Name()
-	if after := s; after.Next().Text == "." {
-		name, _ = after.Next().Name()
-		s = after
-	}
-	return strings.EqualFold(name, "foreign_keys") && s.Rest() != ""
-}
+func SetsForeignKeys(text string) bool { return PragmaWithValue(text) == "foreign_keys" }
 
 // SavepointVerb is the operation of a savepoint statement in SQL (sqlite.org/lang_savepoint.html).
 type SavepointVerb string

@@ -114,14 +114,15 @@ func First(text string) Token {
 // IsSelect reports whether text is one statement whose keyword proves that it only reads. A PRAGMA may also be a write. It
 // is harmless to return false for a statement that only reads.
 func IsSelect(text string) bool {
-	if !Verb(text).Is("select", "values", "explain") {
+	if !ParseHead(text).Verb.Is("select", "values", "explain") {
 		return false
 	}
 	_, rest := Split(text)
 	return rest == ""
 }
 
-// Verb returns the first keyword of the first statement, or the one after its WITH clause.
+// Verb returns the first keyword of the first statement, or the one after its WITH clause. It mistakes a table of
+// that clause for the verb if its name is REPLACE. Results of log entries depend on Verb; other code uses [ParseHead].
 func Verb(text string) Token {
 	s := NewScanner(Skip(text))
 	keyword := s.Next()

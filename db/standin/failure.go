@@ -99,9 +99,9 @@ func busy(outage error) *rsqld.Error {
 // busyTimeoutOf returns the busy timeout that the pragmas of a new connection set, or 0.
 func busyTimeoutOf(pragmas []string) (timeout time.Duration) {
 	for _, pragma := range pragmas {
-		if name, value := parsePragma("PRAGMA " + pragma); name == "busy_timeout" && value != "" {
-			ms, _ := strconv.ParseInt(value, 10, 32) // SQLite takes anything else for 0
-			timeout = time.Duration(ms) * time.Millisecond
+		if h := sqltext.ParseHead("PRAGMA " + pragma); h.Pragma() == "busy_timeout" && h.HasValue {
+			ms, _ := strconv.ParseInt(h.Value, 10, 32) // SQLite takes anything else for 0
+			timeout = time.Duration(max(ms, 0)) * time.Millisecond
 		}
 	}
 	return timeout

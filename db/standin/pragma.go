@@ -3,9 +3,7 @@ package standin
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	rsqld "github.com/rsqld/rsqld/db/driver"
@@ -25,26 +23,27 @@ type pragmas struct {
 // intercept executes the pragmas busy_timeout, schema_version and query_only, and returns a statement that has their
 // result. It returns any other statement unchanged.
 func (p *pragmas) intercept(session *rsqld.Conn, statement string) string {
-	switch name, value := parsePragma(statement); {
+	h := sqltext.ParseHead(statement)
+	switch name := h.Pragma(); {
 	case name == "busy_timeout":
-		if value != "" {
-			ms, _ := strconv.ParseInt(value, 10, 32) // SQLite takes anything else for 0
+		if h.HasValue {
+			ms, _ := strconv.ParseInt(h.Value, 10, 32) // SQLite takes anything else for 0
 			p.busyMs = int(max(ms, 0))
 			session.SetBusyTimeout(time.Duration(p.busyMs) * time.Millisecond)
 		}
 		return fmt.Sprintf("SELECT %d AS timeout", p.busyMs)
-	case name == "schema_version" && value == "" && !strings.Contains(sqltext.FoldName(statement), "temp"):
+	case name == "schema_version" && !h.HasValue && sqltext.FoldName(h.Schema) != "temp":
 		// The node also counts its own tables, but programs recognize a new database by 0.
 		return "SELECT schema_version * EXISTS (SELECT 1 FROM sqlite_schema) AS schema_version " +
 			"FROM builtin.pragma_schema_version"
-	case name == "query_only" && value == "":
+	case name == "query_only" && !h.HasValue:
 		return fmt.Sprintf("SELECT %t AS query_only", p.queryOnly)
 	case name == "query_only":
-		p.queryOnly = isOn(value)
+		p.queryOnly = h.TurnsOn()
 		return "PRAGMA query_only=off" // the value of the node, which returns no rows
 	case session.Transaction() != rsqld.TxNone:
-	case name == "defer_foreign_keys" && value != "":
-		p.defersKeys = isOn(value)
+	case name == "defer_foreign_keys" && h.HasValue:
+		p.defersKeys = h.TurnsOn()
 	case name == "" && !sqltext.ParseControl(statement).Begins():
 		p.defersKeys = false // the statement is the next transaction
 	}
@@ -67,38 +66,9 @@ func (p *pragmas) deferKeys(ctx context.Context, session *rsqld.Conn) error {
 // TurnsOn reports whether a boolean pragma is on after some pragmas, which lack the word PRAGMA.
 func TurnsOn(pragmas []string, wanted string) (on bool) {
 	for _, pragma := range pragmas {
-		if name, value := parsePragma("PRAGMA " + pragma); name == wanted && value != "" {
-			on = isOn(value)
+		if h := sqltext.ParseHead("PRAGMA " + pragma); h.Pragma() == wanted && h.HasValue {
+			on = h.TurnsOn()
 		}
 	}
 	return on
-}
-
-func isOn(value string) bool {
-	number, _ := strconv.Atoi(value)
-	return number > 0 || slices.Contains(onTexts, value)
-}
-
-// parsePragma returns the name and the value of a PRAGMA in lower case. Both are empty for another statement.
-func parsePragma(statement string) (name, value string) {
-	s := sqltext.NewScanner(statement)
-	if !s.Take("pragma") {
-		return "", ""
-	}
-	first, next := s.Next(), s.Next()
-	if next.Text == "." {
-		first, next = s.Next(), s.Next()
-	}
-	name, _ = first.Name()
-	if next.Text == "=" || next.Text == "(" {
-		given := s.Next()
-		if given.Text == "+" {
-			given = s.Next()
-		}
-		var isName bool
-		if value, isName = given.Name(); !isName {
-			value = given.Text
-		}
-	}
-	return sqltext.FoldName(name), sqltext.FoldName(value)
 }

@@ -68,7 +68,7 @@ func (r *Rows) advance() error {
 	if r.hasRow = r.results.Next(); r.hasRow {
 		return nil
 	}
-	if done := r.results.Done(); done.Wrote && sqltext.Verb(r.statement).Is("insert", "replace", "update", "delete") {
+	if done := r.results.Done(); done.Wrote && sqltext.ParseHead(r.statement).ChangesRows() {
 		r.conn.last = Result{done.LastInsertID, done.RowsAffected}
 	}
 	return r.results.Err()

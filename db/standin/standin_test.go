@@ -142,9 +142,6 @@ func FuzzTexts(f *testing.F) {
 		if name, err := ParseName(text); err == nil && name.file == "" {
 			t.Error("a name has no file")
 		}
-		if name, _ := parsePragma(text); name != "" && !strings.Contains(strings.ToLower(text), "pragma") {
-			t.Errorf("it is the pragma %s", name)
-		}
 		if err := (callbacks{{"function", "fold"}: true}).check(text); err != nil && !strings.Contains(strings.ToLower(text), "fold") {
 			t.Error(err)
 		}

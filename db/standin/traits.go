@@ -44,7 +44,8 @@ func (t Traits) waitsForNext(statement, rest string) bool {
 }
 
 func isWrite(statement string) bool {
-	return sqltext.Verb(statement).Is("insert", "replace", "update", "delete", "create", "drop", "alter")
+	h := sqltext.ParseHead(statement)
+	return h.ChangesRows() || h.ChangesSchema()
 }
 
 // skipped contains the beginnings of the statements that warnOfSkipped has logged.

@@ -67,9 +67,9 @@ func isQuery(statement string) bool {
 
 // obeysForeignKeys reports whether the effect of a statement may depend on PRAGMA foreign_keys.
 func obeysForeignKeys(statement string) bool {
-	s := sqltext.NewScanner(sqltext.Skip(statement))
-	return !sqltext.IsSelect(statement) && !s.Take("pragma", "create", "analyze", "reindex") &&
-		!(s.Take("drop") && s.Take("index", "view", "trigger"))
+	h := sqltext.ParseHead(statement)
+	return !sqltext.IsSelect(statement) && !h.Verb.Is("pragma", "create", "analyze", "reindex") &&
+		!h.Object.Is("index", "view", "trigger")
 }
 
 // foreignKeys moves PRAGMA foreign_keys in front of the transaction, in which SQLite would ignore it. That keeps the
@@ -92,19 +92,12 @@ func (k *foreignKeys) set(statement string, line int) {
 // use notes a statement that depends on the pragma.
 func (k *foreignKeys) use() error {
 	k.isFixed = true
-	if slices.Equal(foldedWords(k.newest), foldedWords(k.inEffect)) {
+	newest, inEffect := sqltext.ParseHead(k.newest), sqltext.ParseHead(k.inEffect)
+	if newest.HasValue == inEffect.HasValue && newest.TurnsOn() == inEffect.TurnsOn() {
 		return nil
 	}
 	return fmt.Errorf("PRAGMA foreign_keys in line %d would have no effect, because the script runs as one "+
 		"transaction: split it into two scripts, so that the second one begins with this line", k.line)
-}
-
-func foldedWords(statement string) (words []string) {
-	s := sqltext.NewScanner(statement)
-	for t := s.Next(); t.Kind != sqltext.End && t.Kind != sqltext.Semicolon; t = s.Next() {
-		words = append(words, sqltext.FoldName(t.Text))
-	}
-	return words
 }
 
 // The parts of a script, in their order.

@@ -45,31 +45,22 @@ var statementKeywords = strings.Fields(`alter analyze attach begin commit create
 
 // parseDumpForm returns the form of a statement. It does not check the syntax.
 func parseDumpForm(text string) dumpForm {
-	s := sqltext.NewScanner(text)
-	switch first := s.Next(); {
-	case first.Is("create"):
-		return parseCreate(s, text)
-	case first.Is("drop"):
-		return parseDrop(s)
-	case first.Is("insert"):
-		return parseInsert(s)
-	case first.Is("delete"):
-		return parseDelete(s)
-	case first.Is("pragma"):
-		return parsePragma(s)
-	case first.Is("analyze"):
-		if after := s; isSchemaTable(after.Next()) {
-			s = after
-		}
-		return formIf(s.Rest() == "", dumpForm{verb: dumpedOther})
+	switch h := sqltext.ParseHead(text); {
+	case h.Schema != "", sqltext.First(text).Is("with"):
+		return dumpForm{}
+	case h.Verb.Is("analyze"):
+		return formIf((!h.HasName || isSchemaName(h.Name)) && h.Tail.Rest() == "", dumpForm{verb: dumpedOther})
+	case !h.HasName:
+		return formIf(!h.Verb.Is(statementKeywords...), dumpForm{verb: dumpedOther})
+	case h.Verb.Is("create", "drop"):
+		return parseObject(h, text)
+	case h.Verb.Is("insert"):
+		return parseInsert(h)
+	case h.Verb.Is("delete"):
+		return parseDelete(h)
 	default:
-		return formIf(!first.Is(statementKeywords...), dumpForm{verb: dumpedOther})
+		return formIf(isDumpedPragma(h), dumpForm{verb: dumpedOther})
 	}
-}
-
-func isSchemaTable(t sqltext.Token) bool {
-	name, _ := t.Name()
-	return isSchemaName(name)
 }
 
 func isSchemaName(name string) bool {
@@ -83,42 +74,16 @@ func formIf(matches bool, form dumpForm) dumpForm {
 	return form
 }
 
-// takeName reads a name. ok is false if there is none, or if it is that of a schema.
-func takeName(s *sqltext.Scanner) (name string, ok bool) {
-	name, ok = s.Next().Name()
-	after := *s
-	return name, ok && after.Next().Text != "."
-}
-
-// takeObject reads the kind and the name of the object that a CREATE or DROP concerns.
-func takeObject(s *sqltext.Scanner, verb dumpVerb) (form dumpForm, ok bool) {
-	kind := s.Next()
-	form = dumpForm{verb: verb, kind: sqltext.FoldName(kind.Text)}
-	if s.Take("if") {
-		s.Take("not")
-		form.conditional = s.Take("exists")
-	}
-	form.name, ok = takeName(s)
-	return form, ok && kind.Is("table", "index", "view", "trigger")
-}
-
-func parseCreate(s sqltext.Scanner, text string) dumpForm {
-	virtual := s.Take("virtual")
-	s.Take("unique")
-	form, ok := takeObject(&s, dumpedCreate)
+func parseObject(h sqltext.Head, text string) dumpForm {
+	form := dumpForm{dumpedCreate, sqltext.FoldName(h.Object.Text), h.Name, h.IsConditional, h.Table}
+	ok := h.Object.Is("table", "index", "view", "trigger") && !h.Modifier.Is("temp", "temporary")
 	switch {
-	case !ok:
-	case virtual:
+	case h.Verb.Is("drop"):
+		form.verb, ok = dumpedDrop, ok && h.IsConditional
+	case h.Modifier.Is("virtual"):
 		form.other = contentTable(text)
-	case form.kind == "table":
-		ok = !s.Take("as")
-	case form.kind == "index", form.kind == "trigger":
-		for t := s.Next(); t.Kind != sqltext.End && !t.Is("on"); {
-			t = s.Next()
-		}
-		if form.other, ok = s.Next().Name(); s.Next().Text == "." {
-			form.other, ok = s.Next().Name()
-		}
+	case h.Object.Is("table"):
+		ok = ok && !h.Tail.Take("as")
 	}
 	return formIf(ok, form)
 }
@@ -135,16 +100,8 @@ func contentTable(create string) (table string) {
 	return ""
 }
 
-func parseDrop(s sqltext.Scanner) dumpForm {
-	form, ok := takeObject(&s, dumpedDrop)
-	return formIf(ok && form.conditional, form)
-}
-
-func parseInsert(s sqltext.Scanner) dumpForm {
-	if s.Take("or") && !s.Take("ignore", "replace") || !s.Take("into") {
-		return dumpForm{}
-	}
-	name, ok := takeName(&s)
+func parseInsert(h sqltext.Head) dumpForm {
+	s, name, ok := h.Tail, h.Name, h.Modifier.Text == "" || h.Modifier.Is("ignore", "replace")
 	t := s.Next()
 	if t.Text == "(" {
 		for t.Kind != sqltext.End && t.Text != ")" {
@@ -179,14 +136,11 @@ func onlyConstants(s sqltext.Scanner) bool {
 	}
 }
 
-func parseDelete(s sqltext.Scanner) dumpForm {
-	if !s.Take("from") {
-		return dumpForm{}
-	}
-	name, ok := takeName(&s)
+func parseDelete(h sqltext.Head) dumpForm {
+	s, name, ok := h.Tail, h.Name, true
 	form := dumpForm{verb: dumpedRows, kind: "table", name: name}
 	if s.Take("where") {
-		ok = ok && s.Take("name") && s.Next().Text == "="
+		ok = s.Take("name") && s.Next().Text == "="
 		table := s.Next()
 		form.other, _ = table.Name()
 		ok = ok && table.Kind == sqltext.String
@@ -194,20 +148,12 @@ func parseDelete(s sqltext.Scanner) dumpForm {
 	return formIf(ok && sqltext.FoldName(name) == "sqlite_sequence" && s.Rest() == "", form)
 }
 
-func parsePragma(s sqltext.Scanner) dumpForm {
-	if s.Take("writable_schema") {
-		return formIf(s.Rest() != "", dumpForm{verb: dumpedOther})
+func isDumpedPragma(h sqltext.Head) bool {
+	if name := h.Pragma(); name != "user_version" && name != "application_id" {
+		return name == "writable_schema" && h.HasValue
 	}
-	if !s.Take("user_version", "application_id") || s.Next().Text != "=" {
-		return dumpForm{}
-	}
-	number := s.Next().Text
-	if number == "-" {
-		number += s.Next().Text
-	}
-	// A load sets only values other than zero.
-	value, err := strconv.ParseInt(number, 10, 32)
-	return formIf(err == nil && value != 0, dumpForm{verb: dumpedOther})
+	value, err := strconv.ParseInt(h.Value, 10, 32)
+	return err == nil && value != 0 // a load sets only values other than zero
 }
 
 // isInternal reports whether a name is reserved for the tables of SQLite.

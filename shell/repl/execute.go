@@ -36,7 +36,7 @@ func (s *Shell) run(ctx context.Context, name string, statement Statement) error
 	if once != nil {
 		err = s.endOnce(err)
 	}
-	if changesSchema(statement.Text) {
+	if sqltext.ParseHead(statement.Text).ChangesSchema() {
 		s.schema.stale = true
 	}
 	if s.timer {
@@ -192,7 +192,7 @@ func (s *Shell) count(results Results, rows int, sql string) {
 	case s.changes == "off" || !s.Terminal || !s.tabular() || isPlan(sql):
 	case len(results.Columns()) > 0:
 		fmt.Fprintf(s.sink(), "(%s)\n", counted(rows, "row"))
-	case sqltext.First(sql).Is("insert", "update", "delete", "replace", "with"):
+	case sqltext.ParseHead(sql).ChangesRows():
 		fmt.Fprintf(s.sink(), "(%s changed)\n", counted(changed, "row"))
 	}
 }
@@ -275,5 +275,6 @@ func (s *Shell) watch(cancel context.CancelCauseFunc, done <-chan struct{}) {
 
 // explainable reports whether .eqp prints the plan of a statement.
 func explainable(sql string) bool {
-	return sqltext.First(sql).Is("select", "insert", "update", "delete", "replace", "with", "values")
+	h := sqltext.ParseHead(sql)
+	return h.Verb.Is("select", "values") || h.ChangesRows()
 }

@@ -38,11 +38,6 @@ type schema struct {
 	functions []string
 }
 
-// changesSchema reports whether a statement may have changed tables or columns.
-func changesSchema(sql string) bool {
-	return sqltext.First(sql).Is("create", "alter", "drop")
-}
-
 // refresh reads the schema if it may have changed. If the cluster does not answer, the old copy stays, and the next
 // call tries again.
 func (s *Shell) refresh(ctx context.Context, functions bool) {

@@ -164,7 +164,7 @@ func (l *staging) stage(ctx context.Context, statement Statement) error {
 		return &driver.Error{Class: driver.ClassSQL, Code: failed.Code, ExtendedCode: failed.Extended, Offset: failed.Offset,
 			Message: explainDumped(statement, errors.New(failed.Message+" (the script begins like a dump of sqlite3 and is loaded as one)")).Error()}
 	}
-	if err == nil && changesSchema(statement.Text) {
+	if err == nil && sqltext.ParseHead(statement.Text).ChangesSchema() {
 		err = l.created(statement.Line)
 	}
 	l.staged += int64(len(statement.Text)) + 1

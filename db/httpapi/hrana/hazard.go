@@ -6,6 +6,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/httpapi/internal/stateless"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // checkLosses returns the refusal of a step that depends on a lost pragma, or the error of the check.
@@ -31,7 +32,7 @@ func (s *stream) mayDepend(ctx context.Context, steps []runStep) (bool, error) {
 		return false, nil
 	}
 	for i := range steps {
-		if stateless.ChangesSchema(steps[i].sql) {
+		if sqltext.ParseHead(steps[i].sql).ChangesSchema() {
 			return true, nil
 		}
 		if children, err := guard.ActedOn(ctx, steps[i].sql, steps[i].args); err != nil || len(children) > 0 {

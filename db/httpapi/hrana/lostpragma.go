@@ -29,7 +29,7 @@ func (s *stream) ownsPragma(name string) bool {
 
 // notePragmas follows a statement that has succeeded. A pragma replaces a lost one, as it would on a file.
 func (s *stream) notePragmas(sql string) {
-	switch name := sqltext.PragmaWithValue(sql); {
+	switch h, name := sqltext.ParseHead(sql), sqltext.PragmaWithValue(sql); {
 	case s.interactive: // its client keeps the pragmas
 	case name == legacyAlterTable, name == foreignKeys && s.conn.Transaction() == driver.TxNone:
 		if s.pragmas == nil {
@@ -37,7 +37,7 @@ func (s *stream) notePragmas(sql string) {
 		}
 		s.pragmas[name] = false
 		s.losses.Remove(s.pragma(name))
-	case len(s.pragmas) > 0 && (stateless.ChangesRows(sql) || stateless.ChangesSchema(sql)):
+	case len(s.pragmas) > 0 && (h.ChangesRows() || h.ChangesSchema()):
 		for name := range s.pragmas {
 			s.pragmas[name] = true
 		}

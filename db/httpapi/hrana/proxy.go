@@ -63,15 +63,12 @@ func (all *journals) free(j *journal) {
 // was that. It sets only a value that travels with each request. Programs send it when they connect, and expect no
 // error, because on a file there is none.
 func (s *stream) setUpAlone(sql string) bool {
-	state, words := s.conn.State(), sqltext.NewScanner(sqltext.Skip(sql))
+	state, h := s.conn.State(), sqltext.ParseHead(sql)
 	index, indexSize := binary.Uvarint(state)
 	if len(state) > indexSize || s.inTransaction() {
 		return false
 	}
-	if !words.Take("pragma") || !words.Take(foreignKeys) || words.Next().Text != "=" {
-		return false
-	}
-	if value := words.Next(); !value.Is("on", "true", "yes") && value.Text != "1" || words.Rest() != "" {
+	if h.Pragma() != foreignKeys || h.Schema != "" || !h.HasValue || !h.TurnsOn() || h.Tail.Rest() != "" {
 		return false
 	}
 	const requestedKeys = 16 << switchesShift // the switch that the pragma sets

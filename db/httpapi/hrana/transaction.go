@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/httpapi/internal/stateless"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
@@ -113,7 +112,7 @@ func (r *run) checkAtomic(ctx context.Context, begin, commit int) (singly bool, 
 	for i := begin + 1; i < commit; i++ {
 		s := &r.steps[i]
 		setsLegacy = setsLegacy || sqltext.PragmaWithValue(s.sql) == legacyAlterTable
-		if _, _, renames := stateless.RenamedTable(s.sql); renames && setsLegacy {
+		if setsLegacy && sqltext.ParseHead(s.sql).HasNewName {
 			continue
 		}
 		if err := r.stream.checkLosses(ctx, s); err != nil {

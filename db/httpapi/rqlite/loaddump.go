@@ -24,15 +24,15 @@ func withoutForeignKeys(script string) string {
 	d := dumpOrder{parents: map[string][]reference{}, awaited: map[string]bool{}, keys: map[reference]bool{}}
 	begun, on, off := false, false, false
 	for statement := range sqltext.Statements(script) {
-		pragma, control := sqltext.PragmaWithValue(statement), sqltext.ParseControl(statement)
-		keys := pragma == "foreign_keys" || pragma == "defer_foreign_keys"
-		if pragma == "foreign_keys" {
-			on, off = on || !turnsOff(statement), off || turnsOff(statement)
+		h, control := sqltext.ParseHead(statement), sqltext.ParseControl(statement)
+		keys := h.HasValue && (h.Pragma() == "foreign_keys" || h.Pragma() == "defer_foreign_keys")
+		if keys && h.Pragma() == "foreign_keys" {
+			on, off = on || h.TurnsOn(), off || !h.TurnsOn()
 		}
 		switch {
 		case !begun && !keys && !control.Begins():
 			return script
-		case !keys && control == sqltext.NoControl && (on || !d.add(statement)):
+		case !keys && control == sqltext.NoControl && (on || sqltext.First(statement).Is("with") || !d.add(h)):
 			return script
 		case !keys:
 			kept.WriteString(statement)
@@ -57,23 +57,12 @@ func checkVirtualTables(script string) error {
 		return nil
 	}
 	for statement := range sqltext.Statements(script) {
-		s := sqltext.NewScanner(sqltext.Skip(statement))
-		if s.Take("insert") && slices.Contains([]string{"sqlite_schema", "sqlite_master"}, nameAfter(&s, "into")) {
+		h := sqltext.ParseHead(statement)
+		if h.Inserts() && slices.Contains([]string{"sqlite_schema", "sqlite_master"}, sqltext.FoldName(h.Name)) {
 			return errVirtualTables
 		}
 	}
 	return nil
-}
-
-// turnsOff reports whether a pragma has the value off.
-func turnsOff(pragma string) bool {
-	s := sqltext.NewScanner(pragma)
-	for t := s.Next(); t.Kind != sqltext.End; t = s.Next() {
-		if t.Is("off", "false", "no") || t.Text == "0" {
-			return true
-		}
-	}
-	return false
 }
 
 // reference is a table and the first column of a key in it, if that is named.
@@ -92,65 +81,59 @@ type dumpOrder struct {
 
 // add notes a statement, and reports whether it changes no rows but those of the tables that were created before it and
 // of SQLite's own.
-func (d *dumpOrder) add(statement string) bool {
-	s := sqltext.NewScanner(sqltext.Skip(statement))
-	switch first := s.Next(); {
-	case first.Is("create"):
-		d.create(&s)
-	case first.Is("insert"):
-		table := nameAfter(&s, "or", "ignore", "replace", "into")
+func (d *dumpOrder) add(h sqltext.Head) bool {
+	switch table := sqltext.FoldName(h.Name); {
+	case h.Verb.Is("create"):
+		d.create(h)
+	case h.Schema != "" && h.ChangesRows():
+		return false // no dump names the schema
+	case h.Verb.Is("insert"):
 		parents, created := d.parents[table]
 		d.inserts, d.lateRows = d.inserts+1, d.lateRows || d.awaited[table]
 		for _, parent := range parents {
 			d.awaited[parent.table] = true
 		}
 		return created || strings.HasPrefix(table, "sqlite_")
-	case first.Is("delete"):
-		return nameAfter(&s, "from") == "sqlite_sequence"
-	case first.Is("drop"):
-		s.Next()
-		return s.Take("if")
+	case h.Verb.Is("delete"):
+		return table == "sqlite_sequence"
+	case h.Verb.Is("drop"):
+		return h.IsConditional
 	default:
-		return first.Is("pragma", "analyze")
+		return h.Verb.Is("pragma", "analyze")
 	}
 	return true
 }
 
-// create notes the rest of a CREATE statement.
-func (d *dumpOrder) create(s *sqltext.Scanner) {
-	s.Take("virtual")
-	switch {
-	case s.Take("table"):
-		table := nameAfter(s, "if", "not", "exists")
-		d.parents[table], d.lateSchema = referencesAfter(s, "references"), d.lateSchema || d.awaited[table]
+// create notes a CREATE statement.
+func (d *dumpOrder) create(h sqltext.Head) {
+	switch table := sqltext.FoldName(h.Name); {
+	case h.Modifier.Is("temp", "temporary"): // no dump has one
+	case h.Object.Is("table"):
+		d.parents[table], d.lateSchema = references(h.Tail), d.lateSchema || d.awaited[table]
 		for _, parent := range d.parents[table] {
 			d.keys[parent] = true
 		}
-	case s.Take("unique"):
-		isKey := func(r reference) bool { return d.keys[r] }
-		d.lateSchema = d.lateSchema || d.inserts > 0 && slices.ContainsFunc(referencesAfter(s, "on"), isKey)
+	case h.Modifier.Is("unique"):
+		d.lateSchema = d.lateSchema || d.inserts > 0 && d.keys[referenceTo(h.Table, h.Tail)]
 	}
 }
 
-// referencesAfter returns the table and the column after each occurrence of a keyword in the rest of a statement.
-func referencesAfter(s *sqltext.Scanner, keyword string) (found []reference) {
+// references returns the parents in the definition of a table.
+func references(s sqltext.Scanner) (found []reference) {
 	for t := s.Next(); t.Kind != sqltext.End; t = s.Next() {
-		if !t.Is(keyword) {
-			continue
+		if t.Is("references") {
+			table, _ := s.Next().Name()
+			found = append(found, referenceTo(table, s))
 		}
-		r := reference{table: nameAfter(s)}
-		if ahead := *s; ahead.Next().Text == "(" {
-			r.column = nameAfter(&ahead)
-		}
-		found = append(found, r)
 	}
 	return found
 }
 
-// nameAfter consumes any of some keywords, and returns the folded name after them.
-func nameAfter(s *sqltext.Scanner, keywords ...string) string {
-	for s.Take(keywords...) {
+// referenceTo returns the reference to a table. s reads the tokens after its name.
+func referenceTo(table string, s sqltext.Scanner) reference {
+	var column string
+	if s.Next().Text == "(" {
+		column, _ = s.Next().Name()
 	}
-	name, _ := s.Next().Name()
-	return sqltext.FoldName(name)
+	return reference{sqltext.FoldName(table), sqltext.FoldName(column)}
 }

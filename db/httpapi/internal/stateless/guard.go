@@ -71,11 +71,11 @@ func (g Guard) HasLoss() bool {
 
 // Check returns the hazard of one statement, which it does not execute.
 func (g Guard) Check(ctx context.Context, statement string, args []any) (Hazard, error) {
-	if table, drops := droppedTable(statement); drops {
-		return g.checkDrop(ctx, table)
-	}
-	if table, to, renames := RenamedTable(statement); renames {
-		return g.checkRename(ctx, table, to)
+	switch h := sqltext.ParseHead(statement); {
+	case h.Verb.Is("drop") && h.Object.Is("table"):
+		return g.checkDrop(ctx, h.Name)
+	case h.HasNewName:
+		return g.checkRename(ctx, h.Name, h.NewName)
 	}
 	children, err := g.ActedOn(ctx, statement, args)
 	if err != nil {
@@ -167,7 +167,7 @@ func (g Guard) checkRename(ctx context.Context, table, to string) (Hazard, error
 // ActedOn returns the tables in which a statement may execute actions of foreign keys, if PRAGMA foreign_keys was lost
 // unused.
 func (g Guard) ActedOn(ctx context.Context, statement string, args []any) (tables []string, err error) {
-	if !ChangesRows(statement) {
+	if !sqltext.ParseHead(statement).ChangesRows() {
 		return nil, nil
 	}
 	if lost, isLost := g.lost(ForeignKeys); !isLost || lost.Used {
@@ -211,4 +211,15 @@ func (g Guard) explainActions(ctx context.Context, statement string, args []any)
 		}
 	}
 	return tables, err
+}
+
+// countName returns the number of tokens in a text that can mean a name.
+func countName(text, name string) (count int) {
+	s := sqltext.NewScanner(text)
+	for t := s.Next(); t.Kind != sqltext.End; t = s.Next() {
+		if found, ok := t.Name(); ok && sqltext.FoldName(found) == sqltext.FoldName(name) {
+			count++
+		}
+	}
+	return count
 }

@@ -80,7 +80,8 @@ func sumOverNodes(top []topStatement) (list []explained) {
 
 // usesRows reports whether a statement reads or changes rows.
 func usesRows(statement string) bool {
-	return sqltext.Verb(statement).Is("select", "insert", "replace", "update", "delete")
+	h := sqltext.ParseHead(statement)
+	return h.Verb.Is("select") || h.ChangesRows()
 }
 
 // insertsValues reports whether a statement is an INSERT without a query. It needs no plan, and its normalized text has
@@ -92,7 +93,7 @@ func insertsValues(statement string) bool {
 			return false
 		}
 	}
-	return sqltext.Verb(statement).Is("insert", "replace")
+	return sqltext.ParseHead(statement).Inserts()
 }
 
 // planOf returns the plan of a normalized text with a step in each line, or why it has none.

@@ -18,18 +18,6 @@ func (s tableSelection) contains(table string) bool { return len(s) == 0 || s[sq
 // renamedInto returns the new name of a table if a statement renames it from outside into the selection. The client then lacks
 // its rows. SQLite has executed the statement, so it is valid.
 func (s tableSelection) renamedInto(statement string) (table string, ok bool) {
-	words := sqltext.NewScanner(statement)
-	if !words.Take("alter") || !words.Take("table") {
-		return "", false
-	}
-	name, next := words.Next(), words.Next()
-	if next.Text == "." {
-		name, next = words.Next(), words.Next()
-	}
-	if !next.Is("rename") || !words.Take("to") { // a column cannot have the name TO without quotes
-		return "", false
-	}
-	before, _ := name.Name()
-	after, _ := words.Next().Name()
-	return after, s.contains(after) && !s.contains(before)
+	h := sqltext.ParseHead(statement)
+	return h.NewName, h.HasNewName && s.contains(h.NewName) && !s.contains(h.Name)
 }

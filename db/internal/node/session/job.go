@@ -53,15 +53,14 @@ func kindOf(statements []*sqlpb.Statement) (kind jobKind) {
 	return kind
 }
 
-// kindOfStatement returns the kind of a request with one statement. Of most statements it reads only the keyword, because a
-// script may have a million.
+// kindOfStatement returns the kind of a request with one statement. Of most statements it reads only the head, because
+// a script may have a million.
 func kindOfStatement(statement string) jobKind {
-	switch keyword := sqltext.First(statement); {
-	case keyword.Is("create", "alter", "drop", "reindex", "analyze"),
-		keyword.Is("pragma") && pragmaName(statement) == "optimize",
-		keyword.Is("insert") && policy.MaintainsIndex(statement):
+	switch h := sqltext.ParseHead(statement); {
+	case h.ChangesSchema(), h.Verb.Is("reindex", "analyze"), h.Pragma() == "optimize",
+		h.Verb.Is("insert") && policy.MaintainsIndex(statement):
 		return schemaJob
-	case keyword.Is("pragma") && slices.Contains(checks, pragmaName(statement)), keyword.Is("select") && selectsCheck(statement):
+	case slices.Contains(checks, h.Pragma()), h.Verb.Is("select") && selectsCheck(statement):
 		return checkJob
 	}
 	return noJob
@@ -81,19 +80,6 @@ func selectsCheck(statement string) bool {
 		}
 	}
 	return false
-}
-
-// pragmaName returns the name of a PRAGMA in lower case, or "" for another statement.
-func pragmaName(statement string) string {
-	s := sqltext.NewScanner(sqltext.Skip(statement))
-	if !s.Next().Is("pragma") {
-		return ""
-	}
-	name, _ := s.Next().Name()
-	if s.Next().Text == "." {
-		name, _ = s.Next().Name()
-	}
-	return sqltext.FoldName(name)
 }
 
 // Migrates implements store.Owner.

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -266,9 +267,8 @@ func (s *Session) Audit(action, subject string, index raft.Index) {
 func (s *Session) Committed(text string, index raft.Index) {
 	for statement := ""; text != ""; {
 		statement, text = sqltext.Split(text)
-		words := sqltext.NewScanner(sqltext.Skip(statement))
-		if verb := words.Next(); verb.Is("create", "alter", "drop") {
-			s.Audit("schema", strings.ToLower(verb.Text+" "+words.Next().Text), index)
+		if h := sqltext.ParseHead(statement); h.ChangesSchema() {
+			s.Audit("schema", strings.ToLower(h.Verb.Text+" "+cmp.Or(h.Modifier.Text, h.Object.Text)), index)
 		}
 	}
 }

@@ -296,7 +296,8 @@ func (e *execution) transact(ctx context.Context) *fault.Error {
 			enter = s.pinSnapshot
 		}
 		b := s.deferred
-		b.WritesFirst = b.Provisional && acceptsProvisional(e.level) && changesRows(e.request.Statements[0].Sql)
+		b.WritesFirst = b.Provisional && acceptsProvisional(e.level) &&
+			sqltext.ParseHead(e.request.Statements[0].Sql).ChangesRows()
 		if _, failed := enter(ctx, b); failed != nil {
 			if failed.Class == sqlpb.Class_CLASS_SESSION {
 				failed.Retry = sqlpb.Retry_RETRY_TRANSACTION // in another session
@@ -309,11 +310,6 @@ func (e *execution) transact(ctx context.Context) *fault.Error {
 			Message: "the session has no transaction on this node: repeat the transaction from its beginning"}
 	}
 	return s.tx.run(ctx, e)
-}
-
-// changesRows reports whether the keyword of the first statement in a text is that of a change of rows.
-func changesRows(text string) bool {
-	return sqltext.First(text).Is("insert", "replace", "update", "delete")
 }
 
 // mustRollBack returns the error for a statement in a transaction that was rolled back.

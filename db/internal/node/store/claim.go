@@ -39,8 +39,7 @@ func (st *Store) claimForScript(ctx context.Context, statements []*sqlpb.Stateme
 	}
 	deadline := guardDeadline(ctx, guardLease)
 	for _, s := range statements[:min(len(statements), txn.MaxObserved)] {
-		writes := sqltext.First(s.Sql).Is("insert", "replace", "update", "delete")
-		if writes && st.guards.requestSingle(c, labelOf(s), s.Sql) {
+		if sqltext.ParseHead(s.Sql).ChangesRows() && st.guards.requestSingle(c, labelOf(s), s.Sql) {
 			st.guards.wait(ctx, c, deadline)
 		}
 	}

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"hash/maphash"
 	"slices"
 	"strconv"
@@ -22,25 +23,25 @@ const (
 
 var labelSeed = maphash.MakeSeed()
 
-// label describes a text. table is the first one that it names.
+// label describes a text. table is the target of a write, or the first table that a query names.
 type label struct {
 	txn.Label
 	table uint64
 }
 
 // labelOf returns the label of a text that can have a guard, and otherwise the zero label. Its Text ignores values. Its
-// Rows consist of the first table, and of the values in conditions with the names before them. Those of an INSERT
+// Rows consist of the table, and of the values in conditions with the names before them. Those of an INSERT
 // consist of the table alone, and stand for its next id.
 func labelOf(s *sqlpb.Statement) (l label) {
-	first := sqltext.First(s.Sql)
-	l.Inserts = first.Is("insert", "replace")
-	if !l.Inserts && !first.Is("select", "with", "update", "delete") {
+	head := sqltext.ParseHead(s.Sql)
+	if !head.ChangesRows() && !head.Verb.Is("select") {
 		return label{}
 	}
+	l.Inserts, l.table = head.Inserts(), hashFolded(head.Name)
 	var (
 		scanner     = sqltext.NewScanner(s.Sql)
 		arguments   = argumentFinder{statement: s, numbers: make(map[string]int)}
-		inCondition = first.Is("with")
+		inCondition = sqltext.First(s.Sql).Is("with")
 		previous    sqltext.Token
 		column      uint64
 		values      int
@@ -65,8 +66,12 @@ func labelOf(s *sqlpb.Statement) (l label) {
 				inCondition = true
 			case t.Is("limit", "set", "returning"):
 				inCondition = false
-			case l.table == 0 && previous.Is("from", "update", "into"):
-				l.table = name
+			case previous.Is("from", "update", "into"):
+				if after := scanner; after.Next().Text == "." { // t is the schema
+					scanner = after
+					continue
+				}
+				l.table = cmp.Or(l.table, name)
 			case !t.Is("in", "is"):
 				column = name
 			}
@@ -81,8 +86,12 @@ func labelOf(s *sqlpb.Statement) (l label) {
 }
 
 // hashName ignores quotes and case.
-func hashName(t sqltext.Token) (hash uint64) {
+func hashName(t sqltext.Token) uint64 {
 	name, _ := t.Name()
+	return hashFolded(name)
+}
+
+func hashFolded(name string) (hash uint64) {
 	for i := range len(name) {
 		hash = hash*131 + uint64(name[i]|('a'-'A'))
 	}

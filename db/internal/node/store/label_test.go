@@ -23,6 +23,9 @@ func TestLabelsNameRows(t *testing.T) {
 			labelWith("SELECT *, 3 FROM `Pot` WHERE `Pot`.`id` = ? AND gone IS NULL ORDER BY id LIMIT ?", 7, 1),
 			labelWith("update pot set n = $1 + $1 where id in ($2) returning n + 1", 5, 7),
 			labelWith("delete from pot where id = ?2 returning ?1", 5, 7),
+			labelWith("select n from `main`.`pot` where `main`.`pot`.`id` = 7"),
+			labelWith("update or ignore main.pot set n = 1 where id = 7"),
+			labelWith("with x as (select n from pan) delete from [pot] where id = 7"),
 			labelWith("select ?1; select n from pot where id = ?1", 5, 7),
 			labelOf(&sqlpb.Statement{
 				Sql: "select ? from pot where id = :id", Names: []string{"id"},
@@ -30,7 +33,11 @@ func TestLabelsNameRows(t *testing.T) {
 			}),
 		},
 		{labelWith("select n from pot where id = 8")},
-		{labelWith("select n from pan where id = 7")},
+		{labelWith("select n from pan where id = 7"), labelWith("select n from main.pan where id = 7")},
+		{
+			labelWith("insert into pan values(1)"), labelWith("insert into main . /* pot */ [Pan] values(1)"),
+			labelWith("with x as (select n from pot) insert into pan select * from x"),
+		},
 		{labelWith("select n from pot where n = 7")},
 		{labelWith("select n from pot where a = '''' and b = 1"), labelWith("delete from pot where b=1 and a=?", "'")},
 		{labelWith("insert or ignore into pot values(1)"), labelWith("replace into pot select 2 where 3")},

@@ -181,7 +181,7 @@ func TestIsSelect(t *testing.T) {
 		"select 1": true, "\n SELECT 1;\n": true, "select(1)": true, "values(1)": true, "explain insert into t values(1)": true, "select": true,
 		"": false, "selectx": false, "select 1; delete from t": false, "with a as (select 1) select 1": true,
 		"with recursive a(x) as not materialized (select 1), b as (values(2)) values(1)": true, "with a as (select 1) insert into t select * from a": false,
-		"with replace as (select 1) select 1": false, "with a as (select 1) delete from t": false, "with a as (select 1": false, "pragma user_version=1": false,
+		"with replace as (select 1) select 1": true, "with a as (select 1) delete from t": false, "with a as (select 1": false, "pragma user_version=1": false,
 		"insert into t select 1": false, "-- select\ndelete from t": false, "/* */ select 1": true, "select ';'": true, "select_1": false,
 		"select ';'; delete from t": false, "select 1 -- ;\n; delete from t": false,
 	} {
