@@ -18,8 +18,9 @@
 //
 // In an interleaving, several clients run transactions of both kinds at the same time, and the leader may be killed. The model then
 // executes the committed transactions one after the other, in the order of their commits. All answers and the
-// final rows must be equal, except that IDs may have gaps. Each new ID must be the largest, unless its transaction has
-// asked to be concurrent and does not look at their order. Under always-concurrent, a reader that polls misses no row.
+// final rows must be equal. Under always-concurrent this includes the IDs, and a reader that polls misses no row.
+// Otherwise IDs may have gaps, and each new one must be the largest, unless its transaction has asked to be concurrent
+// and does not look at their order.
 //
 // A session script (session_test.go) changes and uses the state of a session: transactions, savepoints, pragmas and counters. Its
 // statements vary in spelling and in their grouping into texts. It runs through database/sql, the shell, libSQL, rqlite and the

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// insertAuto is the only statement that gets a reserved ID. IDs may have gaps, so the model executes insertAutoAs with
-// this ID, after it has checked the ID.
+// insertAuto is the only statement that gets a reserved ID. If transactions ask to be concurrent, IDs may have gaps, so
+// the model executes insertAutoAs with this ID, after it has checked the ID.
 const (
 	insertAuto   = "insert into auto(a) values(?) returning id"
 	insertAutoAs = "insert into auto(a, id) values(?, ?) returning id"

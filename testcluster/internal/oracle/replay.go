@@ -199,7 +199,7 @@ func (in *interleaver) replay(ctx context.Context, t *interleavingTally) error {
 			return &difference{"commit", fmt.Sprintf("%v is stored although it was stored before or has failed: %v", a.transaction, a.answers)}
 		}
 		stored[a] = true
-		if err := a.replay(in.model); err != nil {
+		if err := a.replay(in.model, !in.bySetting); err != nil {
 			return fmt.Errorf("commit %d, %v: %w", turn, a.transaction, err)
 		}
 		t.count(in.isConcurrent(a.transaction))
@@ -220,13 +220,13 @@ func (in *interleaver) replay(ctx context.Context, t *interleavingTally) error {
 	return nil
 }
 
-// replay executes a committed transaction on the model.
-func (a *attempt) replay(m *model) error {
+// replay executes a committed transaction on the model, which chooses the IDs itself unless they may have gaps.
+func (a *attempt) replay(m *model, mayHaveGaps bool) error {
 	for i, r := range a.transaction {
 		got := a.answers[i]
 		if f := got.failure(); f != nil && f.effect == unknown {
 			got = answer{{}} // a COMMIT that has taken effect
-		} else if f == nil && r.has(insertAuto) {
+		} else if mayHaveGaps && f == nil && r.has(insertAuto) {
 			if err := a.checkID(m, i, got[0].rows[0][0].(int64)); err != nil {
 				return err
 			}

@@ -3,6 +3,7 @@ package txn
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -16,7 +17,8 @@ import (
 //   - A later read of the transaction traverses the table, one of its indexes, or sqlite_sequence. An earlier read has
 //     not seen the larger id, and its repetition proves that this makes no difference.
 //   - Any write of the transaction does so. What it stores is not compared.
-//   - OrderIDs was called, and the id is an INTEGER PRIMARY KEY.
+//   - OrderIDs was called, and the id is an INTEGER PRIMARY KEY. It must be exactly SQLite's then, so the deletion of
+//     the largest id is a conflict too.
 
 // errIDOrder ends a transaction whose reserved id would make it differ from SQLite.
 var errIDOrder = fmt.Errorf("%w: the largest id", ErrConflict)
@@ -24,9 +26,12 @@ var errIDOrder = fmt.Errorf("%w: the largest id", ErrConflict)
 // idOrder contains what a transaction knows about the order of its reserved ids. It outlasts the read set: a
 // transaction that was overtaken can still see that after it has begun to keep the lock.
 type idOrder struct {
-	// followsCommits is set by OrderIDs.
+	// followsCommits and begun are set by OrderIDs. From then on, tables contains the targets of inserts of any form.
 	followsCommits bool
-	inserts        []reservedInsert
+	begun          time.Time
+	tables         []string
+
+	inserts []reservedInsert
 	// traversed contains the root pages that writes have traversed.
 	traversed []int32
 }
@@ -36,13 +41,18 @@ type reservedInsert struct {
 	statement *sqlpb.Statement
 	label     Label
 	ids       writer.NewIDs
+	// isAutomatic reports that the statement leaves the ids to SQLite.
+	isAutomatic bool
 
 	orderMatters, isOvertaken bool
 }
 
-// OrderIDs makes the keys that a concurrent transaction generates follow the order of the commits, also for other
-// sessions. The caller calls it before the first statement.
-func OrderIDs(t *Transaction) { t.order.followsCommits = true }
+// OrderIDs gives a concurrent transaction the keys that it would generate if all transactions ran in the order of their
+// commits. The caller calls it before the first statement.
+func OrderIDs(t *Transaction) { t.order.followsCommits, t.order.begun = true, time.Now() }
+
+// covers reports whether OrderIDs applies to some ids.
+func (o *idOrder) covers(ids writer.NewIDs) bool { return o.followsCommits && ids.AreKeys }
 
 // HasReservedKeys reports whether a text has reserved ids to which OrderIDs applies.
 func HasReservedKeys(t *Transaction, l Label) bool {
@@ -51,7 +61,7 @@ func HasReservedKeys(t *Transaction, l Label) bool {
 
 // add remembers an insert before its first execution.
 func (o *idOrder) add(in reservedInsert) {
-	in.orderMatters = o.followsCommits && in.ids.AreKeys || in.ids.AppearIn(o.traversed)
+	in.orderMatters = o.covers(in.ids) || in.ids.AppearIn(o.traversed)
 	o.inserts = append(o.inserts, in)
 }
 
@@ -90,7 +100,7 @@ func (t *Transaction) checkLargestID(w *writer.Writer, s *sqlpb.Statement) error
 	if err != nil {
 		return err
 	}
-	in.isOvertaken = last > in.ids.Last
+	in.isOvertaken = last > in.ids.Last || in.isAutomatic && last < in.ids.Last
 	return t.checkOrder(in)
 }
 
@@ -100,5 +110,6 @@ func (t *Transaction) checkOrder(in *reservedInsert) error {
 		return nil
 	}
 	t.readSet.conflicting = in.label
+	t.noteLostID(in.ids.Table, in.ids.AreKeys || in.label.HasConflicted)
 	return fmt.Errorf("%w of the table %q", errIDOrder, in.ids.Table)
 }

@@ -75,6 +75,9 @@ func TestOvertakenIDs(t *testing.T) {
 					before, after = before+";"+after, ""
 				}
 				d.script("delete from line; delete from o; delete from hidden; delete from sqlite_sequence")
+				if test.ordersIDs { // in another schema, the table is not contended
+					d.script("create table brief(a); drop table brief")
+				}
 				x := d.begin(true, model.SessionValues{})
 				txn.SetRequest(x, txn.Request{Provisional: variant >= 2})
 				if test.ordersIDs {
@@ -113,5 +116,24 @@ func TestCheckedIDsAreNotReserved(t *testing.T) {
 			t.Errorf("%s: got the reservations %v", columns, got)
 		}
 		x.Kill(errors.New("the test has ended"))
+	}
+}
+
+// A transaction that has asked to be concurrent and one whose ids are ordered do not take each other's keys.
+func TestBothKindsOfIDs(t *testing.T) {
+	const insert = "insert into o default values returning id"
+	d := open(t, model.NewestVersion)
+	d.script("create table o(id integer primary key autoincrement)")
+	for ordered := range 2 {
+		both := []*txn.Transaction{d.begin(true, model.SessionValues{}), d.begin(true, model.SessionValues{})}
+		txn.OrderIDs(both[ordered])
+		d.expect(both[0], 0, insert, 1)
+		d.expect(both[1], 0, insert, 2)
+		for _, x := range both {
+			_, err := x.Finish(t.Context())
+			if err != nil || x.KeepsLock() {
+				t.Errorf("got %v, and the transaction keeps the lock: %t", err, x.KeepsLock())
+			}
+		}
 	}
 }

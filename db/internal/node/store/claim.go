@@ -18,6 +18,7 @@ func (t *Tx) claimRows(ctx context.Context, statements []*sqlpb.Statement) (labe
 	gs, deadline := &t.store.guards, guardDeadline(ctx, t.guardWait)
 	for _, s := range statements[:min(len(statements), txn.MaxObserved)] {
 		l := labelOf(s)
+		l.HasConflicted = t.claimant.ordersIDs && gs.hasConflicted(l.Label)
 		labels = append(labels, l.Label)
 		if l != (label{}) && gs.request(&t.claimant, l, s.Sql) {
 			t.leave()

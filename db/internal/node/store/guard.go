@@ -20,7 +20,7 @@ import (
 
 const (
 	// guardLease is the time without a request after which a transaction loses a claim for which another one waits.
-	guardLease = 500 * time.Millisecond
+	guardLease = txn.ShortestTurn
 	// maxGuardWait bounds the waits of a request.
 	maxGuardWait = 3 * time.Second
 	// commonAfter is the number of consecutive needless guesses after which a guard ignores guesses. ORMs read a row
@@ -89,6 +89,14 @@ func (gs *guards) noteConflict(l txn.Label) {
 	}
 }
 
+// hasConflicted reports whether noteConflict was called for the text of a label.
+func (gs *guards) hasConflicted(l txn.Label) bool {
+	gs.mu.Lock()
+	defer gs.mu.Unlock()
+	h := gs.habits.byText[l.Text]
+	return h != nil && h.hasConflicted
+}
+
 // noteInsert records whether the text of a label has generated keys. If its first run has not, those that have taken
 // turns as a precaution continue.
 func (gs *guards) noteInsert(l txn.Label, generatesKeys bool) {
@@ -132,14 +140,15 @@ func (gs *guards) request(c *claimant, l label, text string) (mustWait bool) {
 func (gs *guards) requestSingle(c *claimant, l label, text string) (mustWait bool) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
-	g := gs.byRows[l.Rows]
-	if g == nil {
+	// An insert makes its claim even if it is the first: a transaction that is ahead of it at the write lock would
+	// otherwise generate the same key.
+	if gs.byRows[l.Rows] == nil && !l.Inserts {
 		return false
 	}
 	h := gs.habits.of(l, text)
 	own, _, _ := h.needs(false)
 	own.reads = nil
-	return gs.add(&claim{c, g, h, own, own})
+	return gs.add(&claim{c, gs.guardOf(l.Rows), h, own, own})
 }
 
 func (gs *guards) guardOf(rows uint64) *guard {

@@ -259,3 +259,21 @@ func TestGuardsMakeProgress(t *testing.T) {
 		}
 	}
 }
+
+// A single insert that waits for the write lock precedes a transaction whose keys follow the commits, and no other.
+func TestSingleInsertTakesItsTurn(t *testing.T) {
+	const insert = "insert into pot values(%d)"
+	c := &contest{t: t}
+	single, ordered := c.begin(), c.begin()
+	ordered.ordersIDs = true
+	l, text := labelOfText(insert, 1)
+	if c.requestSingle(&single.claimant, l, text) {
+		t.Fatal("the first insert waits")
+	}
+	c.begin().passes(insert, 2).commit()
+	ordered.waits(insert, 3)
+	single.commit()
+	if ordered.isWaiting() {
+		t.Error("the transaction still waits")
+	}
+}

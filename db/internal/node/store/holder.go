@@ -51,7 +51,8 @@ func (h *holder) remedy() string {
 	if h.tx.isExclusive {
 		return readOnly + ", or with txlock=concurrent (BEGIN CONCURRENT)"
 	}
-	return readOnly + "; a concurrent one keeps the lock after it has read or written much, or changed the schema"
+	return readOnly + "; a concurrent one keeps the lock after it has read or written much, changed the schema, " +
+		"or inserted into a table with contended ids"
 }
 
 // name returns the id of the holder's session or its purpose, for the list of sessions. h may be nil.
