@@ -43,6 +43,7 @@ type link struct {
 	meter     appendMeter   // the source of appends
 	prober    prober
 	repeater  heartbeatRepeater
+	silence   silenceMeter
 	datagrams chan raft.Message
 	group     sync.WaitGroup // all goroutines of the link
 	// done is closed after the end of the link and all its goroutines.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/rsqld/rsqld/db/driver/internal/waiting"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -87,12 +88,18 @@ func (c *Conn) begin(ctx context.Context, o TxOptions) error {
 	// A Begin whose answer is lost has no effect: the node rolls back the transaction when the stream ends.
 	call := &call{conn: c, single: true, reads: true, transacts: true, within: c.tx.state != TxNone}
 	call.failover = failover{left: maxMoves, toReady: o.ReadOnly && c.prefersReady(o.Level)}
+	if call.stake = waiting.WorkAtLeader; o.ReadOnly || call.within {
+		call.stake = c.readStake(o.Level)
+	}
 	call.frame = func(ctx context.Context, id uint64) *sqlpb.ClientFrame { return c.beginFrame(ctx, id, &o) }
 	results, err := call.run(ctx)
 	if err != nil {
 		return err
 	}
 	c.noteBegun(&o, call.first.GetDone())
+	if call.first.GetDone().GetAdapted() {
+		c.tx.blank = &o
+	}
 	results.NextResult()
 	c.tx.readOnly, c.tx.snapshot, c.tx.unused = o.ReadOnly, results.Done().Index, &o
 	return results.Close()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver/internal/balance"
+	"github.com/rsqld/rsqld/db/driver/internal/waiting"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -44,6 +45,13 @@ type call struct {
 	moves int
 	// failover is zero if the request stays at a node that refuses it.
 	failover failover
+	// stake is what the request loses if it leaves a node that the leader does not hear. departures counts how often
+	// it has done so, the last time at leftAt.
+	stake      waiting.Stake
+	departures int
+	leftAt     time.Time
+	// blank contains the options of the request's transaction if that can begin again at another node, or nil.
+	blank *TxOptions
 	// streamLost is set if the last attempt ended with the loss of its stream.
 	streamLost bool
 	// frame returns the frame of an attempt, which contains the remaining time.
@@ -59,6 +67,7 @@ type call struct {
 	cancel canceller
 
 	// The following fields are parts of the call so that they need no allocation of their own.
+	wait    waiting.Request
 	results Results
 	queue   [1]*sqlpb.ServerFrame // results.queue at the beginning
 	first   sqlpb.ServerFrame     // the first frame of the answer
@@ -107,6 +116,9 @@ func (r *call) run(ctx context.Context) (*Results, error) {
 		if r.failOver(ctx, refused) || r.leaveDropped(err) {
 			continue
 		}
+		if r.seeksNode(err) && (r.streamLost || sleep(ctx, NoQuorumPause) == nil) {
+			continue
+		}
 		if ctx.Err() != nil || !r.shouldRepeat(refused) || r.prepareRepeat(ctx, refused) != nil {
 			return nil, r.finalError(ctx, err, refused)
 		}
@@ -151,7 +163,7 @@ func (r *call) prepareRepeat(ctx context.Context, refused *Error) error {
 	if stops || r.unknown != nil {
 		r.conn.closeStream()
 	}
-	if stops && r.unknown == nil {
+	if stops && r.unknown == nil || refused != nil && errors.Is(refused, errUnheard) {
 		return nil
 	}
 	return sleep(ctx, NoQuorumPause)
@@ -209,10 +221,20 @@ func (r *call) attempt(ctx context.Context) (*sqlpb.ServerFrame, error) {
 		c.seq++
 		r.seq = c.seq
 	}
-	if err := r.send(ctx); err != nil {
+	r.wait = c.newWait(r.stake)
+	c.connector.monitor.begin(&r.wait)
+	var frame *sqlpb.ServerFrame
+	err := r.send(ctx)
+	isSent := err == nil
+	if isSent {
+		frame, err = r.receive(&r.first)
+	}
+	if c.connector.monitor.end(&r.wait) {
+		return nil, r.leaveEarly(ctx)
+	}
+	if !isSent {
 		return nil, err
 	}
-	frame, err := r.receive(&r.first)
 	if err == nil && frame.GetError() != nil {
 		refused := wireError(frame.GetError())
 		c.connector.observeIndex(max(refused.index, frame.GetError().Seen))

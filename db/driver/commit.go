@@ -39,7 +39,7 @@ func (c *Conn) Commit(ctx context.Context) error {
 	}
 	c.streaming.buffer()
 	begun := c.tx
-	call := &call{conn: c, single: true, transacts: true, repeatTimeout: repeatTimeout}
+	call := &call{conn: c, single: true, transacts: true, repeatTimeout: repeatTimeout, stake: begun.stake()}
 	if call.within = begun.readOnly; !begun.readOnly {
 		// The session may now move to other nodes with its id, because the write number identifies the commit.
 		c.tx, c.outcomePending, call.numbered = txStatus{}, true, true
@@ -129,6 +129,7 @@ func (c *Conn) Rollback(ctx context.Context) error {
 	// The caller of a failed transaction has received its error.
 	unsent, unconfirmed := c.tx.unsent, c.tx.provisional && c.tx.state == TxOpen
 	_, lost := c.inTransaction()
+	stake := c.tx.stake()
 	c.tx = txStatus{}
 	if lost != nil && unconfirmed {
 		return lost
@@ -139,7 +140,7 @@ func (c *Conn) Rollback(ctx context.Context) error {
 	c.streaming.buffer()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), RollbackTimeout)
 	defer cancel()
-	call := &call{conn: c, single: true, reads: true, transacts: true, within: true}
+	call := &call{conn: c, single: true, reads: true, transacts: true, within: true, stake: stake}
 	call.frame = func(ctx context.Context, id uint64) *sqlpb.ClientFrame {
 		return &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Rollback{Rollback: &sqlpb.Rollback{Id: id, TimeoutMs: c.timeoutMs(ctx)}}}
 	}

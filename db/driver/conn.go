@@ -58,6 +58,8 @@ type Conn struct {
 	// unready is what the node has last said about itself, and searchedAt the end of the last search for a ready one.
 	unready    bool
 	searchedAt time.Time
+	// chosenAt is when the session came to its node, or last failed to leave it.
+	chosenAt time.Time
 
 	// values are the settings that SQLite keeps for each connection, from the newest answer, or else firstValues.
 	// Each request contains them, so that they apply on every node and in every session of the Conn. The message is
@@ -136,6 +138,7 @@ func (c *Conn) ensureReady(ctx context.Context) error {
 		return c.connect(ctx)
 	}
 	if !c.outcomePending { // a commit must reach the node of its transaction
+		c.leaveUnheard(ctx)
 		c.followLeader(ctx)
 	}
 	return nil
@@ -228,6 +231,9 @@ func (c *Conn) ping(ctx context.Context) error {
 	}
 	unhook := context.AfterFunc(ctx, func() { s.Close() })
 	defer unhook()
+	wait := c.newWait(c.readStake(""))
+	c.connector.monitor.begin(&wait)
+	defer c.connector.monitor.end(&wait)
 	err := c.send(s, &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Ping{Ping: &sqlpb.Ping{Id: id}}})
 	for err == nil {
 		var frame *sqlpb.ServerFrame

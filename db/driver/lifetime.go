@@ -18,7 +18,16 @@ func (c *Connector) shutDown() {
 	c.mu.Lock()
 	c.streams.close()
 	c.mu.Unlock()
-	c.probes.Wait()
+	c.tasks.Wait()
+}
+
+// background runs a task for which shutDown waits. After shutDown it does nothing.
+func (c *Connector) background(task func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.streams.ctx.Err() == nil {
+		c.tasks.Go(task)
+	}
 }
 
 // setInUse records whether database/sql has taken the session from its pool.

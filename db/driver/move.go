@@ -40,7 +40,7 @@ func (c *Conn) connect(ctx context.Context) error {
 // adopt replaces the stream by one that was just opened.
 func (c *Conn) adopt(g *greeting) {
 	c.closeStream()
-	c.stream, c.address = g.stream, g.address
+	c.stream, c.address, c.chosenAt = g.stream, g.address, time.Now()
 	if !bytes.Equal(c.session, g.welcome.Session) {
 		c.session, c.storedAt = g.welcome.Session, time.Now()
 	}
@@ -70,6 +70,10 @@ func (c *Conn) setIdle(idle bool) {
 // move moves the session to the first of some addresses that answers, and reports whether it succeeded. It leaves half of the time
 // before a deadline to the request.
 func (c *Conn) move(ctx context.Context, addresses ...string) bool {
+	return c.moveWithin(ctx, toMove, addresses)
+}
+
+func (c *Conn) moveWithin(ctx context.Context, limit searchLimit, addresses []string) bool {
 	if len(addresses) == 0 {
 		return false
 	}
@@ -78,7 +82,7 @@ func (c *Conn) move(ctx context.Context, addresses ...string) bool {
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
 		defer cancel()
 	}
-	g, err := c.connector.search(ctx, toMove, addresses, c.resumption())
+	g, err := c.connector.search(ctx, limit, addresses, c.resumption())
 	if err == nil {
 		c.adopt(g)
 	}
@@ -107,9 +111,24 @@ func (c *Conn) followLeader(ctx context.Context) {
 	}
 	if leader := c.connector.Leader(); leader != 0 && leader != c.node {
 		if address, usable := c.connector.routes.address(leader); usable {
-			c.move(ctx, address)
+			c.moveWithin(ctx, c.toFollow(address), []string{address})
 		}
 	}
+}
+
+// dialJitter is the time by which two attempts to connect differ in a local network.
+const dialJitter = 20 * time.Millisecond
+
+// toFollow returns the limit for a move to the leader. The session's node can relay the request, so the move gets about
+// the time that connecting usually takes. After that a probe tries the address, and a later request moves.
+func (c *Conn) toFollow(address string) searchLimit {
+	here, _ := c.connector.streams.dialTime(c.address)
+	there, wasReached := c.connector.streams.dialTime(address)
+	limit := toMove
+	if limit.dial = 2*max(here, there) + dialJitter; wasReached || c.connector.config.Target == TargetLeader {
+		limit.dial += Stagger
+	}
+	return limit
 }
 
 // rebalance moves a session that leaves its pool, if another node should have it.

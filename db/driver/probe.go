@@ -3,6 +3,7 @@ package driver
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/rsqld/rsqld/db/driver/internal/balance"
 	"github.com/rsqld/rsqld/transport/wire"
@@ -12,17 +13,8 @@ import (
 // startProbes probes the addresses that are due, in the background. Requests call it, so an idle Connector has no timer and
 // sends nothing.
 func (c *Connector) startProbes() {
-	due := c.routes.due()
-	if len(due) == 0 {
-		return
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.streams.ctx.Err() != nil { // Close no longer waits
-		return
-	}
-	for _, address := range due {
-		c.probes.Go(func() {
+	for _, address := range c.routes.due() {
+		c.background(func() {
 			if err := c.probe(address); err != nil {
 				c.routes.probeFailed(address, faultOf(err))
 			} else {
@@ -53,24 +45,36 @@ func (c *Connector) probe(address string) error {
 	case balance.Unready:
 		return errNotReady
 	}
-	return askHealth(ctx, s)
+	_, _, err = askVerb(ctx, s, GreetTimeout, "health") // the Welcome of an older node does not say it
+	return err
 }
 
-// askHealth asks a node whose Welcome does not say whether it is ready.
-func askHealth(ctx context.Context, s Stream) error {
-	ctx, cancel := context.WithTimeout(ctx, GreetTimeout)
+// askVerb sends a verb as the only request of a session, and returns the last row of its answer.
+func askVerb(
+	ctx context.Context, s Stream, timeout time.Duration, verb string, args ...string,
+) (columns []string, row []any, err error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { s.Close() })()
-	err := errors.Join(s.Send(&sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{Control: wire.NewControl(1, "health")}}), s.Flush())
-	for err == nil {
+	request := &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{Control: wire.NewControl(1, verb, args...)}}
+	for err = errors.Join(s.Send(request), s.Flush()); err == nil; {
 		var frame sqlpb.ServerFrame
 		err = s.Recv(&frame)
-		switch {
-		case frame.GetDone() != nil:
-			return nil
-		case frame.GetError() != nil:
-			return wireError(frame.GetError())
+		switch f := frame.Frame.(type) {
+		case *sqlpb.ServerFrame_Columns:
+			for _, column := range f.Columns.Columns {
+				columns = append(columns, column.Name)
+			}
+		case *sqlpb.ServerFrame_Rows:
+			var list [][]any
+			if list, err = wire.DecodeRows(f.Rows.Packed, len(columns), int(f.Rows.Count)); len(list) > 0 {
+				row = list[len(list)-1]
+			}
+		case *sqlpb.ServerFrame_Done:
+			return columns, row, nil
+		case *sqlpb.ServerFrame_Error:
+			err = wireError(f.Error)
 		}
 	}
-	return err
+	return nil, nil, err
 }

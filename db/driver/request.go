@@ -121,6 +121,8 @@ func (c *Conn) executePacked(ctx context.Context, r packedRequest) (*Results, er
 	call.writes = !call.reads
 	call.numbered = call.writes && !inTransaction
 	call.reads = call.reads || begin != nil // a transaction whose first answer is lost has no effect
+	call.blank, c.tx.blank = cmp.Or(begin, c.tx.blank), nil
+	call.stake = call.stakeOf(r)
 	if r.key != "" && call.numbered && !call.repeatable() {
 		return nil, protocolError("a request with a key must be atomic or a single statement")
 	}
@@ -146,6 +148,9 @@ func (c *Conn) executePacked(ctx context.Context, r packedRequest) (*Results, er
 		c.tx = txStatus{state: TxOpen, unused: begin, unsent: true}
 	} else if call.writes && c.tx.state == TxOpen && !c.tx.readOnly {
 		c.tx.provisional = true
+	}
+	if c.tx.state == TxOpen && wasRefused(err) {
+		c.tx.blank = call.blank
 	}
 	return results, err
 }
@@ -177,6 +182,9 @@ func (c *Conn) Control(ctx context.Context, verb string, args ...string) (result
 
 func (c *Conn) sendControl(ctx context.Context, verb string, args []string) (*Results, error) {
 	call := &call{conn: c, single: true, reads: idempotentVerbs[verb]}
+	if verb == "prepare" { // the others describe their node or cannot be repeated
+		call.stake = c.readStake("")
+	}
 	call.failover.toVoter = c.tx.state == TxNone
 	if c.tx.state == TxNone && !localVerbs[verb] {
 		call.failover.left = maxMoves

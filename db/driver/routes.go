@@ -100,6 +100,21 @@ func (r *routes) failed(address string, node uint64, fault balance.Fault) {
 	r.lock().Failed(address, node, fault, time.Now())
 }
 
+func (r *routes) unheard(address string, node uint64) {
+	defer r.unlock()
+	r.lock().Unheard(address, node, time.Now())
+}
+
+func (r *routes) isUnheard(node uint64, after time.Time) bool {
+	defer r.unlock()
+	return r.lock().IsUnheard(node, after)
+}
+
+func (r *routes) witnesses(s balance.Session) []string {
+	defer r.unlock()
+	return r.lock().Witnesses(s)
+}
+
 func (r *routes) doubt(addresses ...string) {
 	defer r.unlock()
 	table := r.lock()

@@ -15,17 +15,20 @@ import (
 )
 
 // searchLimit limits the time of a search.
-type searchLimit func(context.Context) (context.Context, context.CancelFunc)
-
-// toConnect is the limit for a session without a node. It waits for the lookups of host names.
-func toConnect(ctx context.Context) (context.Context, context.CancelFunc) {
-	return client.WithTimeout(ctx, ConnectTimeout)
+type searchLimit struct {
+	total       time.Duration
+	withTimeout func(context.Context, time.Duration) (context.Context, context.CancelFunc)
+	// dial is a shorter limit for connecting, or zero. It does not apply to the Hello: one that arrived after the
+	// driver has given it up would end the relay of the session.
+	dial time.Duration
 }
 
-// toMove is the limit for a session that has a node. A slow lookup continues, and a later search uses its answer.
-func toMove(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, GreetTimeout)
-}
+var (
+	// toConnect is the limit for a session without a node. It waits for the lookups of host names.
+	toConnect = searchLimit{total: ConnectTimeout, withTimeout: client.WithTimeout}
+	// toMove is the limit for a session that has a node. A slow lookup continues, and a later search uses its answer.
+	toMove = searchLimit{total: GreetTimeout, withTimeout: context.WithTimeout}
+)
 
 // search opens a session at the first of some addresses that answers within limit, and records which ones have failed.
 //
@@ -34,13 +37,18 @@ func toMove(ctx context.Context) (context.Context, context.CancelFunc) {
 //
 // If the caller's context ends first, the error has ClassCancelled. It also wraps ErrUnreachable, since no node has answered.
 func (c *Connector) search(caller context.Context, limit searchLimit, addresses []string, earlier resumption) (*greeting, error) {
-	ctx, cancel := limit(caller)
+	ctx, cancel := limit.withTimeout(caller, limit.total)
 	defer cancel()
+	dialing := ctx
+	if limit.dial > 0 {
+		dialing, cancel = context.WithTimeout(ctx, limit.dial)
+		defer cancel()
+	}
 	var failures []error
 	waiting := slices.Clone(addresses)
-	for a := range c.dialAll(ctx, addresses) {
+	for a := range c.dialAll(dialing, addresses) {
 		var g *greeting
-		late, err := ctx.Err() != nil, a.err
+		late, err := causeOf(dialing) != nil, a.err
 		if err == nil {
 			g, err = c.greet(ctx, a.stream, a.address, earlier)
 		}
@@ -59,7 +67,7 @@ func (c *Connector) search(caller context.Context, limit searchLimit, addresses 
 				failures = append(failures, err)
 			}
 			return nil, interruptedConnect(cause, a.address, failures)
-		case late && a.address != addresses[0]: // it had no time
+		case late && (a.address != addresses[0] || limit.dial > 0): // it had no time
 			c.routes.doubt(a.address)
 		case !errors.Is(err, ErrDenied):
 			c.routes.failed(a.address, 0, faultOf(err))

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -48,13 +49,17 @@ type streams struct {
 	ctx  context.Context
 	stop context.CancelFunc
 
-	mu   sync.Mutex          // guards open
+	mu   sync.Mutex          // guards the fields below
 	open map[Stream]struct{} // nil after close
+	// dialTimes contains the duration of the newest successful attempt for each address.
+	dialTimes map[string]time.Duration
 }
 
 func newStreams(dial dialer) *streams {
 	ctx, stop := context.WithCancel(context.Background())
-	return &streams{dial: dial, ctx: ctx, stop: stop, open: make(map[Stream]struct{})}
+	return &streams{
+		dial: dial, ctx: ctx, stop: stop, open: make(map[Stream]struct{}), dialTimes: make(map[string]time.Duration),
+	}
 }
 
 // connect opens a stream to address. The caller passes it to end.
@@ -65,6 +70,7 @@ func (s *streams) connect(ctx context.Context, address string) (Stream, error) {
 	if s.ctx.Err() != nil {
 		return nil, ErrClosed
 	}
+	begun := time.Now()
 	stream, err := s.dial(ctx, address)
 	if err != nil {
 		return nil, err
@@ -75,8 +81,16 @@ func (s *streams) connect(ctx context.Context, address string) (Stream, error) {
 		stream.Close()
 		return nil, ErrClosed
 	}
-	s.open[stream] = struct{}{}
+	s.open[stream], s.dialTimes[address] = struct{}{}, time.Since(begun)
 	return stream, nil
+}
+
+// dialTime returns how long it has taken to connect to an address, and whether that has ever succeeded.
+func (s *streams) dialTime(address string) (took time.Duration, wasReached bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	took, wasReached = s.dialTimes[address]
+	return took, wasReached
 }
 
 // end closes a stream.

@@ -50,6 +50,8 @@ type txStatus struct {
 	savepoints []string
 	// unused contains the options of a transaction without requests. If its node is lost, it begins again on another one.
 	unused *TxOptions
+	// blank contains the options of a read-write transaction that has neither taken the lock nor executed a statement.
+	blank *TxOptions
 	// unsent is set if the Begin of the unused transaction is sent together with its first request.
 	unsent bool
 }

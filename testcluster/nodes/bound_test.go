@@ -20,7 +20,7 @@ import (
 var boundRoles = map[string]identity.Role{
 	"changes": identity.RoleRead, "databases": identity.RoleRead, "dump": identity.RoleRead, "health": identity.RoleRead,
 	"leader": identity.RoleRead, "nodes": identity.RoleRead, "prepare": identity.RoleRead, "self": identity.RoleRead,
-	"status": identity.RoleRead, "time": identity.RoleRead, "whoami": identity.RoleRead,
+	"status": identity.RoleRead, "time": identity.RoleRead, "whoami": identity.RoleRead, "contact": identity.RoleRead,
 
 	"backup": identity.RoleAdmin, "restore": identity.RoleAdmin, "statements": identity.RoleAdmin, "upload": identity.RoleAdmin,
 	"plans": identity.RoleAdmin,
@@ -103,6 +103,7 @@ func TestBoundUserLearnsNothing(t *testing.T) {
 		}
 		file := prepare(t, sqliteFile(t, "create table orders(a)"))
 		arguments := map[string][]string{"prepare": {"select * from orders"}, "upload": file.args, "restore": file.args}
+		arguments["contact"] = []string{"1"}
 		owner := users[len(users)-1]
 		file.upload(t, owner.Conn)
 		mustControl(t, owner.Conn, "restore", file.args...)

@@ -102,7 +102,21 @@ func (t *Table) HasElsewhere(s Session) bool {
 	return slices.ContainsFunc(t.places, func(p *place) bool { return t.isElsewhere(p, s) })
 }
 
+// Witnesses returns the addresses at which another member can be asked about the node of a session, the best first.
+func (t *Table) Witnesses(s Session) (addresses []string) {
+	for _, p := range t.ordered(s.Address) {
+		if t.mayLeadElsewhere(p, s) {
+			addresses = append(addresses, p.address)
+		}
+	}
+	return addresses
+}
+
 func (t *Table) isElsewhere(p *place, s Session) bool {
+	return t.mayLeadElsewhere(p, s) && (p.address == s.Address || !p.avoided())
+}
+
+func (t *Table) mayLeadElsewhere(p *place, s Session) bool {
 	if len(t.members) < 2 {
 		return false
 	}
@@ -110,5 +124,5 @@ func (t *Table) isElsewhere(p *place, s Session) bool {
 		m, _ := t.Member(s.Node)
 		return p.seed && m.Address != p.address
 	}
-	return !p.avoided() && !t.leadsTo(p, s.Node)
+	return !t.leadsTo(p, s.Node)
 }

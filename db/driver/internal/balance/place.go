@@ -129,13 +129,13 @@ func (t *Table) route(node uint64) (best *place) {
 	return best
 }
 
-// Address returns the best address of a member, or "". usable is false if there is none, or if it is avoided.
+// Address returns the best address of a member, or "". usable is false if there is none, or if it awaits a probe.
 func (t *Table) Address(node uint64) (address string, usable bool) {
 	p := t.route(node)
 	if p == nil {
 		return "", false
 	}
-	return p.address, !p.avoided()
+	return p.address, !p.avoided() && !p.doubted
 }
 
 // Answered records that a node has opened a session at an address, with a report.
@@ -164,6 +164,21 @@ func (t *Table) Failed(address string, node uint64, fault Fault, now time.Time) 
 		}
 	}
 	t.refresh()
+}
+
+// Unheard avoids a node that the leader does not hear, and the address at which a session has waited for it.
+func (t *Table) Unheard(address string, node uint64, now time.Time) {
+	t.unheard[node] = now
+	t.Failed(address, node, Lost, now)
+}
+
+// IsUnheard reports whether Unheard was called for a node after a time, and the node is not known to be back.
+func (t *Table) IsUnheard(node uint64, after time.Time) bool {
+	if !t.unheard[node].After(after) {
+		return false
+	}
+	_, usable := t.Address(node)
+	return !usable
 }
 
 // Doubt asks for a probe of an address whose attempt was abandoned. The sessions that it has stay.

@@ -78,6 +78,8 @@ type Table struct {
 	eligible []*place
 
 	loads map[uint64]*load // by node
+	// unheard contains for each node the last time at which the leader did not hear it.
+	unheard map[uint64]time.Time
 	// turn rotates the choice between equal addresses.
 	turn int
 	// moved is the time of the last move, and halved the time at which the counts of reads were last halved.
@@ -87,7 +89,7 @@ type Table struct {
 // New returns a Table without members. Clients with different values of turn break ties differently.
 func New(policy Policy, turn int) *Table {
 	policy.Spread = policy.Spread || policy.Prefer == Learners
-	t := &Table{policy: policy, loads: make(map[uint64]*load), turn: turn}
+	t := &Table{policy: policy, loads: make(map[uint64]*load), unheard: make(map[uint64]time.Time), turn: turn}
 	for _, address := range policy.Seeds {
 		if t.place(address) == nil {
 			t.places = append(t.places, &place{address: address, seed: true})

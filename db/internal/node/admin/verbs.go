@@ -107,6 +107,9 @@ var Verbs = map[string]verb{
 	"archiver":       {Role: identity.RoleRead, peers: true, Learner: true, run: (*caller).archiver},
 	"healed":         {Role: identity.RoleAdmin, peers: true, Learner: true, Minimum: 1, maximum: 1, run: (*caller).healed},
 	"announce":       {Role: identity.RoleAdmin, leader: true, peers: true, Learner: true, Minimum: 2, maximum: 3, run: (*caller).announce},
+
+	"contact": {Role: identity.RoleRead, bound: true, leader: true, repeats: true, Minimum: 1, maximum: 1,
+		run: (*caller).contact},
 }
 
 func (c *caller) prepare(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {

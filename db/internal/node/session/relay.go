@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
+	"github.com/rsqld/rsqld/transport/identity"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -72,4 +74,23 @@ func (s *Session) dropRelay() {
 	if r := s.relay.Swap(nil); r != nil {
 		r.close()
 	}
+}
+
+// MayHaveWorkAt reports whether the session's user may have a transaction or a write in its database at another member.
+// This node is the leader, so the member relays them here. The exception is a user who cannot write there, whose
+// transactions are snapshots of that member.
+func (s *Session) MayHaveWorkAt(member raft.ID) bool {
+	there := s.Account
+	there.Member = member
+	if role, err := s.server.access.Role(&there); err != nil || role < identity.RoleWrite {
+		return true
+	}
+	return slices.ContainsFunc(s.server.open.all(), func(other *Session) bool {
+		if other.Peer != member || other.Account.Name != s.Account.Name || other.database.ID != s.database.ID {
+			return false
+		}
+		other.mu.Lock()
+		defer other.mu.Unlock()
+		return other.transacting || other.running()
+	})
 }

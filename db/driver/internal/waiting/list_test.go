@@ -1,0 +1,80 @@
+package waiting
+
+import (
+	"testing"
+	"time"
+
+	"github.com/rsqld/rsqld/db/internal/contact"
+)
+
+// nextQuestion advances a clock to the next question.
+func nextQuestion(l *List, now *time.Time) Question {
+	for {
+		q, pause := l.Next(*now)
+		if pause == 0 {
+			return q
+		}
+		*now = now.Add(pause)
+	}
+}
+
+func TestWhoLeaves(t *testing.T) {
+	for name, test := range map[string]struct {
+		stake  Stake
+		isLong bool
+		// These say whether it leaves an unheard node whose work the leader has kept, and has lost.
+		ifPending, ifLost bool
+	}{
+		"read":        {WorkAtNode, false, true, true},
+		"long read":   {WorkAtNode, true, false, false},
+		"write":       {WorkAtLeader, false, true, true},
+		"long write":  {WorkAtLeader, true, false, true},
+		"transaction": {Transaction, false, false, true},
+	} {
+		for answer, want := range map[contact.Answer]bool{
+			{Heard: true}: false, {Pending: true}: test.ifPending, {}: test.ifLost,
+		} {
+			l, now := NewList(), time.Now()
+			r, elsewhere := &Request{Node: 1, Stake: test.stake}, &Request{Node: 2, Stake: test.stake}
+			l.Add(r, now)
+			l.Add(elsewhere, now)
+			now = now.Add(time.Minute)
+			q := Question{Node: 1, asked: now}
+			if test.isLong {
+				l.Answered(q, contact.Answer{Heard: true}, now)
+			}
+			leaving := l.Answered(q, answer, now)
+			if (len(leaving) == 1) != want || l.Remove(r) != want || l.Remove(elsewhere) || !l.IsEmpty() {
+				t.Errorf("%s, %+v: %d requests leave", name, answer, len(leaving))
+			}
+		}
+	}
+}
+
+func TestAnswerSparesLaterTransaction(t *testing.T) {
+	l, now := NewList(), time.Now()
+	early, late := &Request{Node: 1, Stake: Transaction}, &Request{Node: 1, Stake: Transaction}
+	l.Add(early, now)
+	q := nextQuestion(l, &now)
+	l.Add(late, now.Add(time.Millisecond))
+	if leaving := l.Answered(q, contact.Answer{}, now.Add(time.Second)); len(leaving) != 1 || leaving[0] != early {
+		t.Errorf("%v leave", leaving)
+	}
+}
+
+func TestQuestionsAreFew(t *testing.T) {
+	for name, test := range map[string]struct{ arrivals, most int }{"a long write": {0, 30}, "overload": {20, 180}} {
+		l, now, questions := NewList(), time.Now(), 0
+		l.Add(&Request{Node: 1, Stake: WorkAtLeader}, now)
+		for end := now.Add(time.Minute); now.Before(end); questions++ {
+			q := nextQuestion(l, &now)
+			l.Answered(q, contact.Answer{Heard: true}, now)
+			for range test.arrivals {
+				l.Add(&Request{Node: 1, Stake: WorkAtNode}, now)
+			}
+		}
+		if questions > test.most {
+			t.Errorf("%s causes %d questions in a minute", name, questions)
+		}
+	}
+}

@@ -1,0 +1,13 @@
+package contact
+
+// Verb is the name of the verb. Its argument is the ID of a member.
+const Verb = "contact"
+
+// Answer is the row of the verb.
+type Answer struct {
+	// Heard reports that the member answers the leader, or is the leader.
+	Heard bool `column:"heard"`
+	// Pending reports that a transaction or a write of the user at this member could still succeed if the member
+	// returned. It is false if Heard is set.
+	Pending bool `column:"pending"`
+}
