@@ -16,8 +16,8 @@ const (
 	silenceGap = 125 * time.Millisecond
 )
 
-// Silence sends a peer a packet that it must acknowledge, and returns for how long no packet has arrived in spite of
-// earlier calls. The caller repeats it at least ten times a second. Without a connection, the silence is endless.
+// Silence makes a peer owe an acknowledgement, and returns for how long no packet has arrived in spite of earlier
+// calls. The caller repeats it at least ten times a second. Without a connection, the silence is endless.
 //
 // Any packet ends the silence, so a peer whose disk or link is saturated is not silent.
 func (e *Endpoint) Silence(peer raft.ID) time.Duration {
@@ -40,7 +40,8 @@ type silenceMeter struct {
 	silence time.Duration
 }
 
-// measure returns the silence, and whether the next packet is due.
+// measure returns the silence, and whether the next packet is due. None is while the last one is unanswered: QUIC asks
+// for the acknowledgement itself, and more packets would fill the congestion window and delay the peer's return.
 func (m *silenceMeter) measure(now time.Time, packets uint64) (silence time.Duration, isDue bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -53,5 +54,5 @@ func (m *silenceMeter) measure(now time.Time, packets uint64) (silence time.Dura
 		m.silence = 0
 	}
 	m.at, m.packets = now, packets
-	return m.silence, true
+	return m.silence, m.silence == 0
 }

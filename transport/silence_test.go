@@ -17,9 +17,9 @@ func TestSilenceMeter(t *testing.T) {
 		isDue   bool
 	}{
 		{"the first test", 0, 7, 0, true},
-		{"no answer", 100 * ms, 7, 100 * ms, true},
+		{"no answer", 100 * ms, 7, 100 * ms, false},
 		{"another caller", ms, 7, 100 * ms, false},
-		{"a pause of this process", time.Minute, 7, 100*ms + silenceGap, true},
+		{"a pause of this process", time.Minute, 7, 100*ms + silenceGap, false},
 		{"an answer", 100 * ms, 8, 0, true},
 	} {
 		now = now.Add(step.after)

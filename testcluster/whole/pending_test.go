@@ -53,6 +53,10 @@ type pending struct {
 
 // preparePending empties the tables and returns a pending transaction that has not begun.
 func (c *Cluster) preparePending(f fate) *pending {
+	// An entry is lost only if the other two nodes can elect a leader, so the last one that was cut off must be back.
+	for _, n := range c.running() {
+		c.Eventually("return of a node", func() bool { return n.db.Status().Raft.Leader == c.Leader().db.ID() })
+	}
 	leader := c.Leader()
 	p := &pending{Cluster: c, fate: f, leader: leader, client: c.Client(leader.number), committed: make(chan error, 1), over: make(chan struct{})}
 	c.must(p.client.Exec("delete from item; delete from other"))

@@ -81,8 +81,8 @@ func TestPauseAfterFaultOfLeader(t *testing.T) {
 		}
 	}
 	inClusters(t, Options{}, map[string]func(*Cluster){
-		"killed":      scenario(300*ms, 400*ms, transact, func(a *application, n *Node) { a.reset(n); n.Kill() }),
-		"power":       scenario(300*ms, 700*ms, transact, func(_ *application, n *Node) { n.CutPower() }),
+		"killed": scenario(300*ms, 400*ms, transact, func(a *application, n *Node) { a.reset(n); n.Kill() }),
+		// The simulated network has no kernel that confirms data, so this is also a loss of power.
 		"frozen":      scenario(300*ms, 700*ms, transact, freeze),
 		"large write": scenario(300*ms, 700*ms, writeOf(100_000), freeze),
 		"cut off":     scenario(300*ms, 700*ms, transact, cut(true, true)),
@@ -132,7 +132,8 @@ func TestPauseAtFrozenNode(t *testing.T) {
 		"first statement of an adapted transaction": func(c *Cluster) {
 			_, err := c.Leader().Control("set", "sql.transactions=always-concurrent")
 			c.must(err)
-			tx, err := c.application(driver.Config{TxLock: driver.TxLockImmediate}, c.Follower()).Begin()
+			a := c.application(driver.Config{TxLock: driver.TxLockImmediate}, c.Follower())
+			tx, err := a.BeginTx(c.Context(), nil)
 			c.must(err)
 			c.Follower().freeze()
 			begun := time.Now()

@@ -21,9 +21,9 @@ const (
 	hearingStep = 20 * time.Millisecond
 )
 
-// TestSilence tests a member, and returns for how long it has not answered such tests, beyond four round trips.
+// MeasureSilence tests a member, and returns for how long it has not answered such tests, beyond four round trips.
 // The caller repeats it at least ten times a second. isHeard reports that a packet has arrived since the last test.
-func (cl *Cluster) TestSilence(id raft.ID) (late time.Duration, isHeard bool) {
+func (cl *Cluster) MeasureSilence(id raft.ID) (late time.Duration, isHeard bool) {
 	silence := cl.endpoint.Silence(id)
 	return max(0, silence-4*cl.endpoint.RoundTrip(id)), silence == 0
 }
@@ -34,12 +34,12 @@ func (cl *Cluster) Hears(ctx context.Context, term raft.Term, id raft.ID) (bool,
 	if id == cl.self.Node {
 		return true, nil
 	}
-	cl.TestSilence(id) // earlier packets prove nothing
+	cl.MeasureSilence(id) // earlier packets prove nothing
 	for late, isHeard := time.Duration(0), false; late < cl.silenceLimit(id); {
 		if !task.Sleep(ctx, hearingStep) {
 			return false, fault.Ended(ctx)
 		}
-		if late, isHeard = cl.TestSilence(id); isHeard {
+		if late, isHeard = cl.MeasureSilence(id); isHeard {
 			return true, nil
 		}
 	}

@@ -69,7 +69,7 @@ func (p *probe) test() (isLost, known bool) {
 	s := p.session
 	stream, isDirect := s.stream.(*transport.Conn)
 	if !isDirect {
-		late, _ := s.server.cluster.TestSilence(s.Peer)
+		late, _ := s.server.cluster.MeasureSilence(s.Peer)
 		return late >= clientSilence && s.blocksOthers(), true
 	}
 	late, idle, known := stream.Unconfirmed()
