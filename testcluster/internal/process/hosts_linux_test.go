@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
-	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
 // onHost matches a command of the README for one of three machines.
@@ -19,10 +18,7 @@ var onHost = regexp.MustCompile(`(?m)^    (rsqld .*?) +# on 10\.0\.0\.(\d)$`)
 // runOnHosts runs a script of testdata in network namespaces, beside a file that it sources.
 func runOnHosts(t *testing.T, script, file, content string) string {
 	t.Helper()
-	probe := exec.Command("unshare", "-Urn", "ip", "link", "add", "lan", "type", "bridge")
-	if out, err := probe.CombinedOutput(); err != nil {
-		machine.Lacks(t, "the program ip, or network namespaces: %v: %s", err, out)
-	}
+	needsNamespaces(t)
 	dir := t.TempDir()
 	harness.Must(t, os.WriteFile(filepath.Join(dir, file), []byte(content), 0o600))
 	script, err := filepath.Abs(filepath.Join("testdata", script))

@@ -16,7 +16,6 @@ import (
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
 	"github.com/rsqld/rsqld/testcluster/internal/launch"
 	"github.com/rsqld/rsqld/testcluster/machine"
-	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
 // Process is an rsqld process with a fixed address that can be killed and restarted.

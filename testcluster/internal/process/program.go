@@ -12,8 +12,14 @@ import (
 // Binary is the path of the program under test, which RunTests builds once.
 var Binary string
 
+// childVariable is set for a test that another one has started in new namespaces. Its value is Binary.
+const childVariable = "RSQLD_TEST_CHILD"
+
 // RunTests builds the program, runs the tests of a package and returns their exit code.
 func RunTests(m *testing.M) int {
+	if Binary = os.Getenv(childVariable); Binary != "" {
+		return m.Run()
+	}
 	// `make test` keeps the files of other tests in memory.
 	if disk := os.Getenv("RSQLD_TEST_DISK"); disk != "" {
 		if err := os.Setenv("TMPDIR", disk); err != nil {
