@@ -79,6 +79,9 @@
 // member with the fewest sessions. A node that has failed is avoided until a probe in the background finds it ready. Only
 // requests start probes, so an idle Connector sends nothing.
 //
+// If a request has waited for 300 ms and some round trips, the Connector asks another member whether the leader hears
+// its node. If it does not, the node counts as lost at once, except for requests that would fail or lose much work.
+//
 // # Transactions
 //
 // BeginTx of database/sql, [Conn.BeginTransaction], and the texts BEGIN and SAVEPOINT begin a transaction. The text
