@@ -116,7 +116,7 @@ func (r packedRequest) needsLock() bool {
 	}
 	for _, s := range r.statements {
 		for text := s.Sql; text != ""; _, text = sqltext.Split(text) {
-			if sqltext.Verb(text).Is("insert", "replace", "update", "delete", "create", "drop", "alter") {
+			if h := sqltext.ParseHead(text); h.ChangesRows() || h.ChangesSchema() {
 				return true
 			}
 		}

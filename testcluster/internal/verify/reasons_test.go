@@ -9,4 +9,9 @@ type reason struct{ pkg, names, why string }
 var reasons = []reason{
 	{"db/userfile", "Abs Joinable Misread", "a path means the same to the node and to the commands"},
 	{"db/datadir", "Locate CheckUnique", "the node and the commands find what release 0.6.0 has stored behind a link"},
+	{"db/sqlite", "Options.TypedSeries", "the execution version selects it"},
+	{"db/sqlite", "Planner Extended.Planner", "a previous SQLite is in another module"},
+	{"db/sqltext", "ParseHead Head", "the shell shares this parser with the node, and cannot import db/internal"},
+	{"transport", "Endpoint.Silence", "only the transport sees whether any packet of a member arrives"},
+	{"testcluster/machine", "DependOnSource", "the tests of all folders run the go command"},
 }
