@@ -21,7 +21,7 @@ type application struct {
 	cluster *Cluster
 	// These count the attempts to connect, the sessions that were resumed on another stream, and the verb contact.
 	dials, moves, questions atomic.Int64
-	// route replaces the address of an attempt to connect, and onSend sees each frame. Both are set before the first use.
+	// route replaces the address of an attempt to connect, and onSend sees each frame. Set both before any use.
 	route  func(address string) string
 	onSend func(*sqlpb.ClientFrame)
 	// streams has the address of each *transport.Conn, and refused contains those at which no process listens.

@@ -219,7 +219,8 @@ func TestDelayBecomesNoError(t *testing.T) {
 		},
 		"half an answer": func(c *Cluster) {
 			a := c.application(driver.Config{}, c.Follower())
-			rows, err := a.Query("with s(n) as (select 1 union select n+1 from s limit 20) select zeroblob(50000) from s")
+			const twenty = "with s(n) as (select 1 union select n+1 from s limit 20) "
+			rows, err := a.Query(twenty + "select zeroblob(50000) from s")
 			c.must(err)
 			a.timed((*application).read)
 			c.Follower().freezeBriefly()

@@ -15,6 +15,7 @@ import (
 func TestDrillHosts(t *testing.T) {
 	long(t)
 	OnLAN(t, func(l *LAN) {
+		*databaseCount = 1 // for the report; this process runs no other test
 		faults := []HostFault{(*LAN).Kill, (*LAN).PowerOff, (*LAN).Freeze, (*LAN).Isolate, (*LAN).Mute, (*LAN).Deafen}
 		random, committed, rounds := rand.New(rand.NewPCG(*seed, 0)), make(progress, 1), 0
 		config := within(driver.DefaultDatabase, l.Config(l.Nodes[0]))

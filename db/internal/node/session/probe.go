@@ -27,7 +27,8 @@ const (
 // errClientSilent ends a session whose client does not confirm frames.
 var errClientSilent = errors.New("its client does not answer")
 
-// probe watches the client of a session, or the member that relays it. Its timer is never stopped, like that of frameLoop.
+// probe watches the client of a session, or the member that relays it. Its timer is never stopped, like that of
+// frameLoop.
 type probe struct {
 	session *Session
 	timer   *time.Timer // nil before the first transaction
