@@ -66,7 +66,7 @@ func TestVerbsOfClients(t *testing.T) {
 // The verbs are those of "Database-scoped users" in docs/security.md. A relay gives a tenant no others. A new one also
 // belongs in TestBoundUserLearnsNothing, which checks that its answers do not depend on other databases.
 func TestVerbsOfTenants(t *testing.T) {
-	ofReader := strings.Fields("prepare dump changes leader databases status self whoami time nodes health")
+	ofReader := strings.Fields("prepare dump changes leader databases status self whoami time nodes health contact")
 	ofAdmin := append(strings.Fields("backup upload restore statements plans"), ofReader...)
 	for role, permitted := range map[identity.Role][]string{read: ofReader, write: ofReader, admin: ofAdmin} {
 		for name := range Verbs {
