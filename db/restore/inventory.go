@@ -10,6 +10,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/transport/identity"
 )
 
@@ -122,6 +123,9 @@ func (t Token) check() error {
 		return errors.New("the hash of a token is not a SHA-256 in hexadecimal digits")
 	}
 	_, err := identity.ParseRole(cmp.Or(t.Role, identity.RoleAdmin.String()))
+	if t.Expires.Equal(timeOf(system.RevokedExpiry)) {
+		return err
+	}
 	return errors.Join(err, checkExpiry(t.Expires))
 }
 

@@ -42,3 +42,14 @@ func TestRevokeRole(t *testing.T) {
 	o.must("user revoke ann --role admin")
 	expect(revoked, writer, "--cred "+file)
 }
+
+// A backup contains revoked tokens, which stay revoked after a restore.
+func TestRestoreWithRevokedToken(t *testing.T) {
+	o, dir := newOperator(t, 0), filepath.Join(t.TempDir(), "backup")
+	o.must("user add ann")
+	revoked, _ := o.must("user token ann --role read")
+	o.must("user revoke ann --role read")
+	o.must("backup --all " + dir)
+	o.must("restore --all --yes " + dir)
+	o.command(`sql -c "select 1" --token `+strings.TrimSpace(revoked)).output(t, 2)
+}

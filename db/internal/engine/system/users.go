@@ -51,9 +51,12 @@ type UserToken struct {
 func Revocation(user string, hash [32]byte) *commandpb.SetUser {
 	return &commandpb.SetUser{
 		Action: commandpb.SetUser_ACTION_TOKEN, User: &commandpb.User{Name: user},
-		Token: &commandpb.UserToken{Hash: hash[:], Label: "(revoked)", Expires: -1},
+		Token: &commandpb.UserToken{Hash: hash[:], Label: "(revoked)", Expires: RevokedExpiry},
 	}
 }
+
+// RevokedExpiry is the expiration time that a Revocation stores.
+const RevokedExpiry = -1
 
 // IsRevoked reports whether the expiration time of a token is that of a Revocation.
 func IsRevoked(expires int64) bool { return expires < 0 }
