@@ -76,12 +76,10 @@ func (d *drop) isCopy(other storedTable, columns []string) (bool, error) {
 	named := model.HasAffixes(other.name, d.table.name, newAffixes) ||
 		model.HasAffixes(d.table.name, other.name, oldAffixes)
 	trustsName := d.isChecked
-	if named && d.isNarrowed {
-		likeness, err := d.likeness(other, columns, theirs)
-		if err != nil {
+	if named && d.isNarrowed && len(shared) == 0 { // any row may have come from the table, with converted values
+		if trustsName, err = d.holds("EXISTS (SELECT 1 FROM %s)", other); err != nil {
 			return false, err
 		}
-		trustsName = likeness != Unrelated
 	}
 	switch fresh := d.created[other.name] && !d.created[d.table.name]; {
 	case named && (trustsName || similar || slices.Contains(shared, d.key)):

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
-	"github.com/rsqld/rsqld/db/internal/engine/policy"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
@@ -24,8 +23,8 @@ type cascade struct {
 	views []string
 	// newer contains the folded names of the tables that were created after it, and that its actions do not reach.
 	newer []string
-	// likeness compares the newer tables with it. The default, SharesColumn, leaves a table under suspicion.
-	likeness map[string]policy.Likeness
+	// unlike contains the newer tables that share no column name with it.
+	unlike   []string
 	children []changedChild
 }
 
@@ -111,7 +110,7 @@ func (w *Writer) beginCascade() (*cascade, error) {
 	}
 	c.newer = slices.DeleteFunc(c.newer, func(name string) bool { return slices.Contains(children, name) })
 	if c.byDefault && !w.migration.isAlone && w.Follows(model.NarrowedRebuilds) {
-		if c.likeness, err = w.compareNewer(table); err != nil {
+		if c.unlike, err = w.unlikeNewer(table); err != nil {
 			return nil, err
 		}
 	}
@@ -124,13 +123,13 @@ func (w *Writer) beginCascade() (*cascade, error) {
 	return c, err
 }
 
-// compareNewer compares a table that is about to be dropped with the newer stored tables of users.
-func (w *Writer) compareNewer(table string) (map[string]policy.Likeness, error) {
+// unlikeNewer returns the newer stored tables of users that share no column name with one that is about to be dropped.
+func (w *Writer) unlikeNewer(table string) ([]string, error) {
 	stored, err := w.definitionTexts(newerTables+" AND rootpage AND substr(name, 1, 7) <> 'sqlite_'", table)
 	if err != nil {
 		return nil, err
 	}
-	return w.Preparer.Likenesses(slices.DeleteFunc(stored, model.IsInternal))
+	return w.Preparer.Unlike(slices.DeleteFunc(stored, model.IsInternal))
 }
 
 // endCascade follows the DROP TABLE, and records it if it has changed rows.

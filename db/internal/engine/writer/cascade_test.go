@@ -85,9 +85,11 @@ func TestCascades(t *testing.T) {
 		"converted backup, new child":     {copied, refill + oneChild, true},
 		"backup with new keys":            {other + "insert into x select -id, n, 0 from p", refill, true},
 
-		narrowed + "reload":                  {other + "insert into x values (7, 8, 9)", refill, false},
-		narrowed + "reload with old keys":    {seeded, refill + "insert into c select k from x", false},
-		narrowed + "reload without children": {seeded, refill + "insert into c select k from x where 0", false},
+		narrowed + "reload":               {other + "insert into x values (7, 8, 9)", refill + "insert into c select k from x", false},
+		narrowed + "reload with old keys": {seeded, refill + "insert into c select k from x", false},
+		"reload without children":         {copied, refill + "insert into c select k from x where 0", true},
+		"backup as JSON": {"create table x as select json_array(id) doc from p",
+			again + "insert into p select doc ->> 0 from x", true},
 
 		"child folded in": {"", counted + refill + "drop table c", false},
 		"child copied in time": {"", "create table y as select * from c;" + copied + replace +

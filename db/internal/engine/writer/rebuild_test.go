@@ -179,12 +179,12 @@ func contentOf(f *fixture, conn *sqlite.Conn) (content []string) {
 	return content
 }
 
-// In version 7 the name of a copy suffices. Later it also needs a column or a value of the table.
+// In version 7 the name of a copy suffices. Later it also needs a row, or a column of the table.
 func TestNamedCopy(t *testing.T) {
 	t.Parallel()
 	for definition, posts := range map[string]map[uint32]int64{
 		"(mail)":             {5: 0, 6: 0, 7: 2, 8: 0},
-		"as select 'x' mail": {6: 0, 7: 2, 8: 0},
+		"as select 'x' mail": {6: 0, 7: 2, 8: 2},
 		"(name, a, b)":       {6: 0, 7: 2, 8: 2},
 		"as select 'x' a, id b from user where id = 40":  {6: 0, 7: 2, 8: 2},
 		"as select -id a, name b from user where id = 2": {6: 0, 7: 2, 8: 2},

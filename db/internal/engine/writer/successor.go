@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
-	"github.com/rsqld/rsqld/db/internal/engine/policy"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
@@ -64,13 +63,13 @@ func (c cascade) trace(l *lineage) tracedCascade {
 // The statements do not show a copy that an earlier request has made, or one that has passed through the client. So any
 // table counts that has existed beside the dropped one and has then been renamed to it. Only a session that has asked
 // for foreign keys can put a table of its transaction in place, and keep the actions. In other sessions, any newer
-// table of an earlier request counts too, if it has at least a certain likeness.
-func (c tracedCascade) isCopiedInto(origins map[*tracedTable]bool, least policy.Likeness) bool {
+// table of an earlier request counts too, except those with some names.
+func (c tracedCascade) isCopiedInto(origins map[*tracedTable]bool, except []string) bool {
 	wasDropped := func(name string) bool { return slices.Contains(c.dropped.names, name) }
 	for t := range origins {
 		mayBeCopy := t.created == 0 || t.created <= c.position && c.byDefault
 		mayBeBackup := t.created == 0 && c.byDefault && slices.Contains(c.newer, t.name()) &&
-			c.likeness[t.name()] <= least
+			!slices.Contains(except, t.name())
 		if t == c.dropped || mayBeBackup || mayBeCopy && slices.ContainsFunc(t.names[1:], wasDropped) {
 			return true
 		}
@@ -122,7 +121,7 @@ type succession struct {
 // checkSuccessor returns an error if a table is a copy of the dropped one, and referring rows are lost.
 func (w *Writer) checkSuccessor(l *lineage, c tracedCascade, successor *tracedTable) error {
 	origins := successor.origins()
-	if !c.isCopiedInto(origins, policy.SharesValue) {
+	if !c.isCopiedInto(origins, nil) {
 		return nil
 	}
 	filled, err := w.hasRows(successor.name())
@@ -148,10 +147,12 @@ func (w *Writer) checkSuccessor(l *lineage, c tracedCascade, successor *tracedTa
 
 // hasLostRows reports whether the transaction has neither restored nor given up the rows of the child i.
 func (w *Writer) hasLostRows(s succession, i int) (bool, error) {
-	if s.isReloaded(i) {
-		return false, nil
-	}
 	heir := s.heirOf(i)
+	if heir != nil && s.isReloaded(i) {
+		if isFilled, err := w.hasRows(heir.name()); isFilled || err != nil {
+			return false, err
+		}
+	}
 	if s.isNarrowed && s.isFilled && (heir == nil || heir == s.successor) {
 		// A program that has copied the child before it drops or empties it wants the rows.
 		holders, isRewritten := s.lineage.holdersOf(s.changed[i], s.position)
@@ -216,10 +217,10 @@ func (s succession) usesBackup(i int, heir *tracedTable) bool {
 	return slices.ContainsFunc(s.backups[i], func(t *tracedTable) bool { return sources[t] && mayBeBackup(t) })
 }
 
-// isReloaded reports whether only common values suggest a copy, and the child i is filled from a staging table too.
+// isReloaded reports whether the successor and the child i are filled from staging tables with other column names.
 // A reload often brings the same keys, with any number of referring rows.
 func (s succession) isReloaded(i int) bool {
-	if s.isCopiedInto(s.origins, policy.SharesColumn) {
+	if s.isCopiedInto(s.origins, s.unlike) {
 		return false
 	}
 	for _, w := range s.lineage.writes {
