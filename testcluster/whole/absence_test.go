@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -178,7 +179,9 @@ func TestAdministrationWithAbsentLearner(t *testing.T) {
 		c.Node(2).Stop()
 		c.restartAll()
 		admin := c.Client(c.Leader().number)
-		c.must(admin.Control("upgrade", "back"))
+		for range engine.NewestVersion - 6 {
+			c.must(admin.Control("upgrade", "back"))
+		}
 		if admin.Control("set", "cluster.remove_learners_after=1h") == nil {
 			c.Error("the previous execution version stores a setting that its program cannot read")
 		}
