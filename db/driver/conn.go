@@ -55,6 +55,10 @@ type Conn struct {
 	storedAt time.Time
 	// outcomePending is set while a write or commit may have been executed and its result is not known.
 	outcomePending bool
+	// hasStrayRequest is set if a silent node still has a request of the session. When that node wakes up and relays
+	// it, the leader takes this for a resumption, and ends the present stream with its transaction. So the Conn takes
+	// a new session as soon as no outcome depends on the old one.
+	hasStrayRequest bool
 	// unready is what the node has last said about itself, and searchedAt the end of the last search for a ready one.
 	unready    bool
 	searchedAt time.Time
@@ -130,6 +134,10 @@ func (c *Conn) ensureReady(ctx context.Context) error {
 	if c.tx.state != TxNone && !c.tx.unsent {
 		_, err := c.inTransaction()
 		return err
+	}
+	if c.hasStrayRequest && !c.outcomePending {
+		c.hasStrayRequest = false
+		c.discardSession()
 	}
 	if c.stream != nil && (c.stream.Err() != nil || c.mayBeExpired()) {
 		c.closeStream()

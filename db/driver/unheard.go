@@ -96,7 +96,7 @@ func (r *call) stakeOf(request packedRequest) waiting.Stake {
 // leaveEarly ends an attempt whose stream the waitMonitor has closed, and returns its error.
 func (r *call) leaveEarly(ctx context.Context) error {
 	r.conn.closeStream()
-	r.leftAt = time.Now()
+	r.leftAt, r.conn.hasStrayRequest = time.Now(), true
 	if r.blank != nil {
 		r.conn.tx, r.begin, r.within, r.reads = txStatus{}, r.blank, false, true
 	}
