@@ -17,7 +17,7 @@ const closeWait = 2 * time.Second
 const entryWait = 500 * time.Millisecond
 
 // Withdraw begins a planned stop, which Close completes and resume calls off. The node still serves all requests, but
-// is not ready, so neither a load balancer nor `rsqld status --may-stop` counts on it. A leader hands over, if that is
+// is not ready, so neither a load balancer nor the check before another stop counts on it. A leader hands over, if that is
 // possible before ctx ends and without ending a transaction.
 func (n *Node) Withdraw(ctx context.Context) (resume func()) {
 	resume = n.cluster.AnnounceStop()

@@ -185,7 +185,9 @@ func TestAdministrationWithAbsentLearner(t *testing.T) {
 		if admin.Control("set", "cluster.remove_learners_after=1h") == nil {
 			c.Error("the previous execution version stores a setting that its program cannot read")
 		}
-		c.must(admin.Control("upgrade"))
+		for range engine.NewestVersion - 6 {
+			c.must(admin.Control("upgrade"))
+		}
 		for _, after := range []string{"off", "1h"} {
 			c.must(admin.Control("set", "cluster.remove_learners_after="+after))
 			hashes, err := control.New(admin.Conn().Control).Verify(c.Context())

@@ -27,8 +27,12 @@ func (c *Cluster) stopUnevenly() {
 	_, err := pool.Exec("CREATE TABLE note(a); CREATE TABLE visit(a); INSERT INTO note VALUES (1)")
 	c.must(errors.Join(err, pool.Close()))
 	// At level local, a node without a leader refuses a statement whose table it lacks.
-	created := c.Leader().db.Status().Raft.Last.Index
-	c.Eventually("tables at node 2", func() bool { return c.Node(2).db.Status().Raft.Applied >= created })
+	c.Until("the tables at node 2", func() error {
+		// The leader's status can be a tick old, so its index proves nothing.
+		const query = "SELECT 1 FROM sqlite_schema WHERE name = 'visit'"
+		_, err := embedded(driver.WithLevel(c.Context(), driver.LevelLocal), c.Node(2), query)
+		return err
+	})
 	c.Node(3).Stop()
 	_, err = embedded(c.Context(), c.Leader(), "INSERT INTO note VALUES (2) RETURNING a")
 	c.must(err)

@@ -354,3 +354,21 @@ func TestFollowingLeaderDelaysNoRequest(t *testing.T) {
 		}))
 	})
 }
+
+// A node that wakes up relays the abandoned request under the id of its session, which ends any other stream with that
+// id. So a transaction must not run in that session.
+func TestAbandonedSessionIsNotResumed(t *testing.T) {
+	t.Parallel()
+	Start(t, Options{}, func(c *Cluster) {
+		silent := c.Follower()
+		a := c.application(driver.Config{}, silent)
+		a.timed((*application).read)
+		silent.freezeBriefly()
+		tx := a.begin(nil, "insert into t values(1)")
+		time.Sleep(3 * time.Second)
+		c.must(tx.Commit())
+		if a.questions.Load() == 0 || a.moves.Load() > 0 {
+			c.Errorf("after %d questions, the session was resumed %d times", a.questions.Load(), a.moves.Load())
+		}
+	})
+}
