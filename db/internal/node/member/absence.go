@@ -9,6 +9,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
+	"github.com/rsqld/rsqld/db/internal/node/store"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/transport/wire/joinpb"
@@ -87,7 +88,7 @@ func (mg *Manager) expireLearner(ctx context.Context) (raft.ID, *fault.Error) {
 	if limit == 0 {
 		return 0, nil
 	}
-	ctx, cancel := mg.cluster.Bounded(ctx)
+	ctx, cancel := mg.cluster.Bounded(store.ForRoutine(ctx))
 	defer cancel()
 	return mg.removeFirstAbsent(ctx, &status, expired, fmt.Sprintf("it has not answered for %v", limit))
 }

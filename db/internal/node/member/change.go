@@ -10,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
+	"github.com/rsqld/rsqld/db/internal/node/store"
 	"github.com/rsqld/rsqld/db/internal/node/task"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -208,7 +209,7 @@ func (mg *Manager) deleteRemoved(ctx context.Context) *fault.Error {
 		if !isForgotten && !slices.Contains(c.Removed, m.ID) {
 			continue
 		}
-		if failed := mg.deleteMember(ctx, status.Term, m.ID); failed != nil {
+		if failed := mg.deleteMember(store.ForRoutine(ctx), status.Term, m.ID); failed != nil {
 			return failed
 		}
 	}

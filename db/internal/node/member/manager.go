@@ -105,14 +105,14 @@ func (mg *Manager) Run(ctx context.Context) {
 	mg.cluster.Poll(ctx, func() bool {
 		bounded, cancel := context.WithTimeout(ctx, mg.cluster.AnswerTimeout(choreTimeout))
 		announced := mg.announce(bounded)
-		failed := mg.deleteRemoved(store.ForRoutine(bounded))
+		failed := mg.deleteRemoved(bounded)
 		cancel()
 		var peer raft.ID
 		if failed == nil {
 			peer, failed = mg.adjustVoters(ctx)
 		}
 		if failed == nil {
-			peer, failed = mg.expireLearner(store.ForRoutine(ctx))
+			peer, failed = mg.expireLearner(ctx)
 		}
 		if failed != nil && ctx.Err() == nil {
 			if text := fmt.Sprint(peer, failed); text != logged {
