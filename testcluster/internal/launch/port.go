@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
-	"sync/atomic"
+	"sync"
 	"syscall"
 	"testing"
 )
@@ -19,11 +19,45 @@ const (
 	portAttempts = 1000
 )
 
-// nextPort counts the ports that were tried, starting with a random one. All networks of a process use it, so none of
-// them gets the port of another one's stopped node.
-var nextPort atomic.Uint32
+// A port is unused before its node starts and while it is stopped, and the tests of several packages run at the same
+// time. So a process takes its ports from blocks, each of which it claims by listening on its first port.
+const (
+	blockPorts = 100
+	// maxClaims leaves blocks for other processes during a long run.
+	maxClaims = 20
+)
 
-func init() { nextPort.Store(rand.Uint32N(ports)) }
+// portSequence hands out ports in ascending order, starting with a random block.
+type portSequence struct {
+	mu     sync.Mutex
+	tried  int
+	claims []net.Listener
+}
+
+// ownPorts serves all networks of the process, so none of them gets the port of another one's stopped node.
+var ownPorts = portSequence{tried: rand.IntN(ports/blockPorts) * blockPorts}
+
+// next returns a port that no other sequence returns, or an error if its next block is taken.
+func (s *portSequence) next() (uint16, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.tried%blockPorts == 0 {
+		claim, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: firstPort + s.tried%ports})
+		if err != nil {
+			s.tried += blockPorts
+			return 0, err
+		}
+		s.tried, s.claims = s.tried+1, append(s.claims, claim)
+	}
+	port := uint16(firstPort + s.tried%ports)
+	s.tried++
+	if len(s.claims) <= maxClaims {
+		return port, nil
+	}
+	oldest := s.claims[0]
+	s.claims = s.claims[1:]
+	return port, oldest.Close()
+}
 
 // Listen opens both sockets of a node on loopback.
 func Listen(port uint16) (*net.UDPConn, net.Listener, error) {
@@ -41,7 +75,11 @@ func Listen(port uint16) (*net.UDPConn, net.Listener, error) {
 // ListenAnywhere tries ports until one is free. It returns each port once.
 func ListenAnywhere() (conn *net.UDPConn, clients net.Listener, err error) {
 	for range portAttempts {
-		if conn, clients, err = Listen(uint16(firstPort + nextPort.Add(1)%ports)); err == nil {
+		var port uint16
+		if port, err = ownPorts.next(); err != nil {
+			continue
+		}
+		if conn, clients, err = Listen(port); err == nil {
 			break
 		}
 	}
