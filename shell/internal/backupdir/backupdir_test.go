@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/restore"
+	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
 func inventoryOf(cluster string, names ...string) restore.Inventory {
@@ -173,4 +174,15 @@ func FuzzManifest(f *testing.F) {
 			}
 		}
 	})
+}
+
+// Release 0.6.0 has written link/../backup beside the link. A backup beside its target comes first.
+func TestBackupBehindLink(t *testing.T) {
+	machine.NeedsUnix(t, "symbolic links")
+	root := t.TempDir()
+	check(t, errors.Join(os.MkdirAll(root+"/far/target", 0o700), os.Symlink("far/target", root+"/link")))
+	for _, dir := range []string{root + "/backup", root + "/far/backup"} {
+		save(t, dir, inventoryOf("c", "default"), dir)
+		holds(t, root+"/link/../backup", dir, false)
+	}
 }

@@ -26,7 +26,7 @@ type Backup struct {
 
 // Open reads the manifest in a directory.
 func Open(dir string) (*Backup, error) {
-	dir = userfile.Joinable(dir)
+	dir = locate(dir)
 	b := &Backup{dir: dir, Superseded: exists(filepath.Join(dir, incompleteName))}
 	path := filepath.Join(dir, manifestName)
 	text, err := readAtMost(path, maxManifestBytes)
@@ -107,3 +107,13 @@ func (b *Backup) RestoreKey() ([]byte, error) {
 }
 
 func hashOfKey(key []byte) string { return fmt.Sprintf("%x", sha256.Sum256(key)) }
+
+// locate returns the directory that a user means. If it has no backup, release 0.6.0 may have written another one.
+func locate(dir string) string {
+	meant := userfile.Joinable(dir)
+	if other := userfile.Misread(dir); other != "" && !exists(filepath.Join(meant, manifestName)) &&
+		exists(filepath.Join(other, manifestName)) {
+		return other
+	}
+	return meant
+}
