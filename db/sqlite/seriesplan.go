@@ -30,8 +30,8 @@ func seriesBestPlan(tls *libc.TLS, table, plan uintptr) int32 {
 		if op == lib.SQLITE_INDEX_CONSTRAINT_IS { // the value is never NULL
 			return lib.SQLITE_INDEX_CONSTRAINT_EQ
 		}
-		if isSubquery := p.convertList(i); isSubquery && isJoined {
-			return 0 // a search would read all rows of the subquery for each row of the other table
+		if !p.convertList(i, isJoined) {
+			return 0
 		}
 		return op
 	})
@@ -103,17 +103,20 @@ func (p seriesPlan) hasJoinedArgument() bool {
 	return false
 }
 
-// convertList changes a constraint "value IN" to "rowid IN", and reports whether it has a subquery. The rowid is the
-// same number with a type, so SQLite converts the list before it removes duplicates. Otherwise the searches for 3 and
-// for '3' would return one row twice.
-func (p seriesPlan) convertList(i int) (isSubquery bool) {
+// convertList changes a constraint "value IN" to "rowid IN". The rowid is the same number with a type, so SQLite
+// converts the list before it removes duplicates. Otherwise the searches for 3 and for '3' would return one row twice.
+// The result is false for a list that the series must not search.
+func (p seriesPlan) convertList(i int, isJoined bool) bool {
 	x := &p.c.lib.Extended.Planner
 	in := *x.Expr.of(p.term(i))
 	if *x.Op.of(in) != x.OpIn {
+		return true
+	}
+	left := *x.Left.of(in)
+	if *x.Op.of(left) != x.OpColumn { // a row value, or COLLATE
 		return false
 	}
-	if left := *x.Left.of(in); *x.Op.of(left) == x.OpColumn {
-		*x.Column.of(left) = -1
-	}
-	return *x.Flags.of(in)&x.HasSelect != 0
+	*x.Column.of(left) = -1
+	// A search would read all rows of a subquery for each row of the other table.
+	return !isJoined || *x.Flags.of(in)&x.HasSelect == 0
 }
