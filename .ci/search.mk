@@ -1,9 +1,12 @@
 # The stages of .ci/search. The Makefile includes this file, so `make fuzz TIME=1m` runs one of them.
 search race race-skipped: export GOGC = 400
 
+# With CHECKED, transactions execute the reads that they could skip, and the test ends if a result differs.
+CHECKED = '-ldflags=-s -w -X $(MODULE)/db/internal/engine/txn.checksSkips=yes'
+
 # Run the tests that have a seed with SEED, in all directories or those BELOW some, EXCEPT others
 search:
-	@$(TEST) --memory --pick=seeded --except='$(ELSEWHERE) $(EXCEPT:%=./%/...)' -p 2 -timeout 30m \
+	@$(TEST) --memory --pick=seeded --except='$(ELSEWHERE) $(EXCEPT:%=./%/...)' $(CHECKED) -p 2 -timeout 30m \
 		$(or $(BELOW:%=./%/...),$(PACKAGES)) -seed $(SEED)
 
 # Run the short tests of packages with goroutines under the race detector, and those that make test skips
@@ -38,7 +41,8 @@ sim: $(call parts,sim-nodes sim-leaders sim-archive)
 	@$(TEST) -v -timeout 0 -run '^TestSim$$' ./testcluster/sim -seed $(SEED) -seeds $(SEEDS) -seconds 60
 
 sim-nodes:
-	@$(TEST) -v -timeout 0 -run '^TestWhole$$' ./testcluster/whole -seed $(SEED) -seeds $$(($(SEEDS) / 10)) -seconds 60
+	@$(TEST) -v $(CHECKED) -timeout 0 -run '^TestWhole$$' ./testcluster/whole \
+		-seed $(SEED) -seeds $$(($(SEEDS) / 10)) -seconds 60
 
 sim-leaders:
 	@$(TEST) -tags soak -timeout 0 -run '^TestPreferredLeader' ./testcluster/whole -seed $(SEED) -seconds 60
@@ -61,13 +65,13 @@ mutants:
 
 # Compare three nodes with plain SQLite on SEEDS (300) random scripts, by the driver and HTTP
 oracle:
-	@$(TEST) -v -timeout 0 -parallel 4 -run '^Test(Interleaved|Session)?SameAsSQLite$$' \
+	@$(TEST) -v $(CHECKED) -timeout 0 -parallel 4 -run '^Test(Interleaved|Session)?SameAsSQLite$$' \
 		./testcluster/internal/oracle -seed $(SEED) -seeds $(SEEDS) -clusters 4
 
 # Apply ENTRIES (100,000) random entries from SEED on, as many plain ones and half as many
 # transactions on four replicas, and compare them
 equal:
-	@$(TEST) --entries=$(ENTRIES) --first-seed=$(SEED) -v -timeout 0 \
+	@$(TEST) --entries=$(ENTRIES) --first-seed=$(SEED) $(CHECKED) -v -timeout 0 \
 		-run '^TestEqual(Random|WithoutSavepoints|Transactions|Databases)$$' ./db/internal/engine
 
 # Without a limit on minimizing, the fuzzer spends its time on making inputs shorter.

@@ -42,12 +42,16 @@ func (c *Conn) Footprint() (f Footprint) {
 	if p == nil || p.FpWal == 0 || p.FeState < lib.PAGER_WRITER_LOCKED {
 		return f
 	}
-	// The connection's header of the log includes the frames of its transaction, and the shared header does not.
-	shared := at[lib.TWalIndexHdr](*at[uintptr](*c.lib.Extended.WALIndex.of(p.FpWal)))
-	frames, committed := int64(*c.lib.Extended.Frames.of(p.FpWal)), int64(shared.FmxFrame)
+	frames, committed := c.logFrames(p)
 	for page := at[lib.TPCache](p.FpPCache).FpDirty; page != 0; page = at[lib.TPgHdr](page).FpDirtyNext {
 		frames++
 	}
 	f.Log, f.Changed = frames*(p.FpageSize+frameHeader), (frames-committed)*(p.FpageSize+frameHeader)
 	return f
+}
+
+// logFrames returns the length of the write-ahead log with and without the frames of the open write transaction.
+func (c *Conn) logFrames(p *lib.TPager) (frames, committed int64) {
+	shared := at[lib.TWalIndexHdr](*at[uintptr](*c.lib.Extended.WALIndex.of(p.FpWal)))
+	return int64(*c.lib.Extended.Frames.of(p.FpWal)), int64(shared.FmxFrame)
 }

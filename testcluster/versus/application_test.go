@@ -115,13 +115,14 @@ func TestApplicationTable(t *testing.T) {
 			used: usage{leader}}}
 	}
 	got := applicationTable(row{"gorm", 32, false, time.Millisecond}, []standing{
-		{"P", "a", of(2000, 0), 0, 15}, {"P", "b", of(500, 0), 321, 0}, {"R", "c", of(1000, time.Second/2), 0.5, 0}}, 2)
+		{"P", "a", of(2000, 0), 0, 15, executions{}}, {"P", "b", of(500, 0), 321, 0, executions{}},
+		{"R", "c", of(1000, time.Second/2), 0.5, 0, executions{[2]float64{10, 4}, [2]float64{12, 20}}}}, 2)
 	want := "\n| `gorm`, 1ms to the clients, 32 clients | per second | ratio to P, a | ratio to P, b |" +
-		" failures per 1,000 | lost updates | median, ms | 99th percentile, ms | leader, ms |\n" +
-		"|---|---|---|---|---|---|---|---|---|\n" +
-		"| P, a | 2,000 (2,000–2,000) | 1.00 | 4.00 | 0.0 | 15 | 1.0 | 1000.0 |  |\n" +
-		"| P, b | 500 (500–500) | 0.25 | 1.00 | 321.0 | 0 | 1.0 | 1000.0 |  |\n" +
-		"| R, c | 1,000 (1,000–1,000) | 0.50 | 2.00 | 0.5 | 0 | 1.0 | 1000.0 | 0.50 |\n"
+		" failures per 1,000 | lost updates | median, ms | 99th percentile, ms | leader, ms |" +
+		" executions per read / write |\n|---|---|---|---|---|---|---|---|---|---|\n" +
+		"| P, a | 2,000 (2,000–2,000) | 1.00 | 4.00 | 0.0 | 15 | 1.0 | 1000.0 |  |  |\n" +
+		"| P, b | 500 (500–500) | 0.25 | 1.00 | 321.0 | 0 | 1.0 | 1000.0 |  |  |\n" +
+		"| R, c | 1,000 (1,000–1,000) | 0.50 | 2.00 | 0.5 | 0 | 1.0 | 1000.0 | 0.50 | 1.2 / 5.0 |\n"
 	if got != want {
 		t.Errorf("got%swant%s", got, want)
 	}

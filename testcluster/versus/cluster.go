@@ -20,7 +20,7 @@ type cluster struct {
 	leader     string // its address
 	credential string // the file of the administrator
 	token      string // of the clients
-	adminToken string // for profiles
+	adminToken string // for profiles and metrics
 	nodes      [3]int // their process ids
 }
 

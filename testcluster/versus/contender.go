@@ -18,11 +18,12 @@ type contender struct {
 	row      row
 	database string
 
-	direct *sql.DB      // for the tables and their check
-	proxy  net.Listener // nil without a round trip
-	pool   *sql.DB      // of the terminals
-	deck   deck
-	tally  *tally
+	direct     *sql.DB      // for the tables and their check
+	proxy      net.Listener // nil without a round trip
+	pool       *sql.DB      // of the terminals
+	deck       deck
+	tally      *tally
+	executions executions
 }
 
 func newContender(s system, v variant, r row, database string) *contender {
@@ -77,11 +78,17 @@ func (c *contender) analyze() error {
 
 // measure runs the application for a duration.
 func (c *contender) measure(duration time.Duration) (sample, error) {
+	before, err := executionsOf(c.system)
+	if err != nil {
+		return sample{}, err
+	}
 	deadline := time.Now().Add(duration + patience)
 	s, err := metered(c.system, func(client int, random *rand.Rand) error {
 		return c.deck.draw(random)(&terminal{client, random, c.pool, c.variant.postgres, deadline, c.tally})
 	}, c.row.clients, duration)
-	return s, errors.Join(err, c.system.check())
+	after, uncounted := executionsOf(c.system)
+	c.executions.add(before, after)
+	return s, errors.Join(err, uncounted, c.system.check())
 }
 
 // verify checks the conditions of the application, and returns the number of lost updates if the variant permits them.

@@ -72,7 +72,8 @@ func contest(contenders []*contender, o options) (standings []standing, err erro
 		if err != nil {
 			return nil, fmt.Errorf("%v: %w", c, err)
 		}
-		standings = append(standings, standing{c.system.name(), c.variant.title, samples[i], c.tally.failures(), lost})
+		standings = append(standings,
+			standing{c.system.name(), c.variant.title, samples[i], c.tally.failures(), lost, c.executions})
 	}
 	return standings, nil
 }

@@ -32,19 +32,23 @@ func profiled(s system, o options, name string, measure func() (sample, error)) 
 // profile writes a profile of the leader's processor time for a duration, which is rounded up to seconds.
 func (c *cluster) profile(out io.Writer, duration time.Duration) error {
 	seconds := int((duration + time.Second - 1) / time.Second)
-	address := fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%d", c.leader, seconds)
-	request, err := http.NewRequest("GET", address, nil)
+	return c.get(out, fmt.Sprint("/debug/pprof/profile?seconds=", seconds), duration+patience)
+}
+
+// get writes the leader's response to an HTTP request of the administrator.
+func (c *cluster) get(out io.Writer, path string, timeout time.Duration) error {
+	request, err := http.NewRequest("GET", "http://"+c.leader+path, nil)
 	if err != nil {
 		return err
 	}
 	request.Header.Set("Authorization", "Bearer "+c.adminToken)
-	response, err := (&http.Client{Timeout: duration + patience}).Do(request)
+	response, err := (&http.Client{Timeout: timeout}).Do(request)
 	if err != nil {
-		return fmt.Errorf("requesting a profile: %w", err)
+		return fmt.Errorf("requesting %s: %w", path, err)
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("requesting a profile: %s", response.Status)
+		return fmt.Errorf("requesting %s: %s", path, response.Status)
 	}
 	_, err = io.Copy(out, response.Body)
 	return err

@@ -66,6 +66,7 @@ type standing struct {
 	samples         []sample
 	failures        float64 // per 1,000 transactions
 	lost            int     // updates
+	executions      executions
 }
 
 // applicationTable formats the standings of a row, with the ratio of each rate to those of the first ones, its bases.
@@ -74,7 +75,8 @@ func applicationTable(r row, standings []standing, bases int) string {
 	for _, base := range standings[:bases] {
 		cells = append(cells, "ratio to "+base.system+", "+base.variant)
 	}
-	cells = append(cells, "failures per 1,000", "lost updates", "median, ms", "99th percentile, ms", "leader, ms")
+	cells = append(cells, "failures per 1,000", "lost updates", "median, ms", "99th percentile, ms", "leader, ms",
+		"executions per read / write")
 	text := "\n" + join(cells) + strings.Repeat("|---", len(cells)) + "|\n"
 	for _, s := range standings {
 		rate := median(s.samples, sample.rate)
@@ -88,7 +90,8 @@ func applicationTable(r row, standings []standing, bases int) string {
 		}
 		text += join(append(cells, fmt.Sprintf("%.1f", s.failures), strconv.Itoa(s.lost),
 			fmt.Sprintf("%.1f", median(s.samples, func(s sample) float64 { return s.p50.Seconds() * 1e3 })),
-			fmt.Sprintf("%.1f", median(s.samples, func(s sample) float64 { return s.p99.Seconds() * 1e3 })), leader))
+			fmt.Sprintf("%.1f", median(s.samples, func(s sample) float64 { return s.p99.Seconds() * 1e3 })), leader,
+			s.executions.String()))
 	}
 	return text
 }

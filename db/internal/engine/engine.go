@@ -132,7 +132,7 @@ func (e *Engine) publish(s *system.State, chain []model.Chain) {
 	e.changes.Publish(uint64(s.Base.Applied.Index), s.Limits.KeepChanges)
 	published := *s
 	before := e.committed.Swap(&published)
-	if before != nil && (before.Limits != published.Limits || published.HidesNewStatistics(before)) {
+	if before != nil && published.CompilesOtherwise(before) {
 		e.reads.Renew()
 	}
 }

@@ -1,4 +1,5 @@
-// Package usage notes what the running request of a session waits for, and how many rows it has scanned.
+// Package usage notes what the running request of a session waits for, and how many rows it has scanned. It also
+// counts the [Executions] of the statements of transactions.
 //
 // A session puts its [Tracker] into the context of its requests. Code that may block declares why, and needs to know
 // nothing about sessions:

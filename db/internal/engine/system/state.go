@@ -141,10 +141,10 @@ func (s *State) LoadSchema(conn *sqlite.Conn) (err error) {
 	return err
 }
 
-// HidesNewStatistics reports whether the statistics may have changed since an earlier state, and other connections
-// would not notice. SQLite reads them again only with a new version of the schema.
-func (s *State) HidesNewStatistics(earlier *State) bool {
-	return s.schemaLoad != earlier.schemaLoad && s.SchemaVersion == earlier.SchemaVersion
+// CompilesOtherwise reports whether a statement may have another program than in an earlier state, in a way that the
+// version of the schema does not show: the settings or the statistics have changed.
+func (s *State) CompilesOtherwise(earlier *State) bool {
+	return s.Limits != earlier.Limits || s.schemaLoad != earlier.schemaLoad && s.SchemaVersion == earlier.SchemaVersion
 }
 
 func (s *State) loadSettings(conn *sqlite.Conn) error {

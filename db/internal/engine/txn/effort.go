@@ -3,8 +3,10 @@ package txn
 import (
 	"time"
 
+	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
+	"github.com/rsqld/rsqld/db/internal/usage"
 )
 
 // Effort describes the writes of a transaction so far, which its entry will repeat.
@@ -47,4 +49,18 @@ func (t *Transaction) forgetEffort() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.computed, t.space.checked = 0, 0
+}
+
+// CountIn makes a transaction add its statements to counts. The caller calls it before the first one.
+func CountIn(t *Transaction, counts *usage.Executions) { t.counts = counts }
+
+// countSteps counts an execution of some steps.
+func (t *Transaction) countSteps(steps []*commandpb.Step) {
+	var statements uint64
+	for _, step := range steps {
+		if step.GetStatement() != nil {
+			statements++
+		}
+	}
+	t.counts.Writes.Executed.Add(statements)
 }

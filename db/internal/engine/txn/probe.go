@@ -2,6 +2,7 @@ package txn
 
 import (
 	"context"
+	"log"
 
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 )
@@ -20,3 +21,12 @@ func Attempt(ctx context.Context, t *Transaction, f func(context.Context, *write
 
 // Speculated returns the number of pending entries in the speculative state.
 func (h *Hold) Speculated() int { return len(h.speculation.entries) }
+
+// CheckSkips makes transactions execute the reads that they could skip, and call wrong for each with another result.
+func CheckSkips(m *Manager, wrong func(sql string)) { m.wrongSkip = wrong }
+
+// checksSkips is set through the linker by the searches of all packages, see .ci/search.mk.
+var checksSkips string
+
+// exitOnWrongSkip does not panic, which would end only a session. A simulation of faults may not notice that.
+func exitOnWrongSkip(sql string) { log.Fatalf("a read has another result on unchanged pages: %s", sql) }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/usage"
 	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
@@ -45,6 +46,7 @@ type Counters struct {
 	Slow                    atomic.Uint64
 	// Conflicts counts the concurrent transactions that have ended because of another writer.
 	Conflicts  atomic.Uint64
+	Executions usage.Executions
 	Statements metric.Statements
 
 	reads rate

@@ -27,9 +27,21 @@ func (rp *Reporter) workMetrics() []metric.Family {
 		measure.Counter("rsqld_slow_statements_total", "Statements that took at least as long as --slow.", float64(m.Slow.Load())),
 		measure.Histogram("rsqld_write_wait_seconds", "Time that writes waited for transactions and other writers on this node.", m.Waits.Seconds()),
 		measure.Counter("rsqld_transaction_conflicts_total", "Concurrent transactions that failed on this leader because another writer changed their results.", float64(m.Conflicts.Load())),
+		readsAndWrites("rsqld_transaction_statements_total", "Statements that transactions have sent to this leader.",
+			m.Executions.Reads.Sent.Load(), m.Executions.Writes.Sent.Load()),
+		readsAndWrites("rsqld_transaction_executions_total",
+			"Executions of the statements of transactions on this leader, including repetitions.",
+			m.Executions.Reads.Executed.Load(), m.Executions.Writes.Executed.Load()),
 		measure.Gauge("rsqld_sessions", "Open sessions, including those that other nodes relay.", float64(rp.sessions.Count())),
 		measure.Counter("rsqld_refused_sessions_total", "Sessions, connections and join requests that exceeded a limit.", float64(counters.TurnedAway)),
 	}
+}
+
+// readsAndWrites returns a counter with a value for each type of statement.
+func readsAndWrites(name, help string, reads, writes uint64) metric.Family {
+	return metric.Family{Name: name, Help: help, Kind: metric.Counter, Labels: []string{"type"}, Values: []metric.Value{
+		{Labels: []string{"read"}, Number: float64(reads)}, {Labels: []string{"write"}, Number: float64(writes)},
+	}}
 }
 
 // requestMetrics returns the numbers and the durations of requests. Numbers that are 0 have no value.

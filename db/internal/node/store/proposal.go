@@ -166,7 +166,7 @@ func (st *Store) queue(ctx context.Context, s submission) (proposal, *fault.Erro
 
 const (
 	// crowd is the number of active concurrent transactions from which commits gather.
-	crowd = 2 * contended
+	crowd = 6
 	// activeTime is how long a transaction counts as active after a request.
 	activeTime = 8 * time.Millisecond
 )

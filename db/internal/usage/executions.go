@@ -1,0 +1,17 @@
+package usage
+
+import "sync/atomic"
+
+// Executions counts the statements of interactive transactions, which the leader executes several times.
+type Executions struct{ Reads, Writes Repetitions }
+
+// Repetitions counts the statements that clients have sent, and all their executions.
+type Repetitions struct{ Sent, Executed atomic.Uint64 }
+
+// Of returns the counts of reads or of writes.
+func (e *Executions) Of(isRead bool) *Repetitions {
+	if isRead {
+		return &e.Reads
+	}
+	return &e.Writes
+}
