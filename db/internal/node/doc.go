@@ -43,6 +43,7 @@
 //	admin      the requests that are not SQL, such as those for users, members, backups and the change feed
 //	access     roles and the audit log
 //	store      the write lock, proposals, the leader's transaction, restores and upgrades
+//	rowlock    lets concurrent transactions wait for the rows of others
 //	longwrite  lets all members execute a long write, and decides whether it gets an entry
 //
 // These keep the cluster together:

@@ -21,7 +21,7 @@
 //  4. shared.rightsLock: shared by commits, and held by the removal of a right.
 //  5. Store.queueing: held while a command gets its place in the order of the log.
 //
-// A concurrent transaction or a single write may wait at a guard (guard.go) before the third.
+// A concurrent transaction or a single write may wait for rows (package rowlock) before the third.
 //
 // The engine takes its own locks after these. A multiLock has no order among databases, and may return to the begin
 // locks. Therefore it gives up what it holds when an attempt takes too long.

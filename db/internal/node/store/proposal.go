@@ -172,7 +172,7 @@ const (
 )
 
 // expectsCommits reports whether further commits will probably follow soon. Transactions that are idle or wait for a
-// guard do not count, because they would only delay the others.
+// row do not count, because they would only delay the others.
 func (st *Store) expectsCommits() bool {
 	if st.writeLock.isContended() {
 		return true
@@ -183,7 +183,7 @@ func (st *Store) expectsCommits() bool {
 	active, recently := 0, time.Now().Add(-activeTime)
 	for _, open := range st.open.Range {
 		t := open.(*Tx)
-		if quiet, is := t.idleSince(); (!is || quiet.After(recently)) && t.claimant.awaited.Load() == nil {
+		if quiet, is := t.idleSince(); (!is || quiet.After(recently)) && !t.rows.IsWaiting() {
 			active++
 		}
 		if active > crowd {

@@ -1,4 +1,4 @@
-package store
+package rowlock
 
 import (
 	"flag"
@@ -11,29 +11,29 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-var guardSeed = flag.Uint64("seed", 1, "the seed of TestGuardsMakeProgress")
+var seed = flag.Uint64("seed", 1, "the seed of TestLocksMakeProgress")
 
 const (
 	readN  = "select n from pot where id = %d"
 	writeN = "update pot set n = 5 where id = %d"
 )
 
-// contest runs transactions at the guards of a database.
+// contest runs transactions at the locks of a database.
 type contest struct {
-	guards
+	Manager
 	t *testing.T
 }
 
 // player is a transaction, which is busy unless quiet is set.
 type player struct {
-	claimant
+	Owner
 	contest *contest
 	quiet   time.Time
 }
 
 func (c *contest) begin() *player {
 	p := &player{contest: c}
-	p.idleSince = func() (time.Time, bool) { return p.quiet, !p.quiet.IsZero() }
+	p.IdleSince = func() (time.Time, bool) { return p.quiet, !p.quiet.IsZero() }
 	return p
 }
 
@@ -53,7 +53,7 @@ func labelOfText(text string, row int) (label, string) {
 
 func (p *player) request(text string, row int) (mustWait bool) {
 	l, text := labelOfText(text, row)
-	return p.contest.request(&p.claimant, l, text)
+	return p.contest.enqueue(&p.Owner, l, text)
 }
 
 func (p *player) expect(text string, row int, waits bool) *player {
@@ -76,7 +76,7 @@ func (p *player) waits(text string, row int) *player {
 
 func (p *player) isWaiting() bool { return p.awaited.Load() != nil }
 
-func (p *player) commit() { p.contest.release(&p.claimant) }
+func (p *player) commit() { p.contest.Unlock(&p.Owner) }
 
 // The second statement waits for the transaction of the first, after each of taught has committed.
 func TestWhoWaits(t *testing.T) {
@@ -120,7 +120,7 @@ func TestWhoWaits(t *testing.T) {
 			other := c.begin().passes(test.second, 2)
 			second := c.begin().expect(test.second, 1, test.waits)
 			for _, p := range []*player{first, other} {
-				c.release(&p.claimant)
+				c.Unlock(&p.Owner)
 			}
 			if second.isWaiting() {
 				t.Error("it waits for a transaction that has ended")
@@ -129,14 +129,14 @@ func TestWhoWaits(t *testing.T) {
 	}
 }
 
-func TestConflictMakesTextClaim(t *testing.T) {
+func TestConflictMakesTextLock(t *testing.T) {
 	const insert = "insert or ignore into pan values(%d)"
 	c := &contest{t: t}
 	c.teach(readN)
 	c.teach(writeN, insert)
 	for _, text := range []string{readN, insert} {
 		l, _ := labelOfText(text, 0)
-		c.noteConflict(l.Label)
+		c.NoteConflict(l.Label)
 	}
 	c.begin().passes(readN, 1).passes(insert, 1)
 	c.begin().passes(readN, 1).waits(insert, 2)
@@ -158,7 +158,7 @@ func TestDeadlockContinues(t *testing.T) {
 	}
 }
 
-func TestOnlyIdleTransactionLosesClaim(t *testing.T) {
+func TestOnlyIdleTransactionLosesLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &contest{t: t}
 		holder := c.begin().passes(readN, 1)
@@ -166,17 +166,17 @@ func TestOnlyIdleTransactionLosesClaim(t *testing.T) {
 		await := func(p *player, want time.Duration) {
 			t.Helper()
 			began := time.Now()
-			c.wait(t.Context(), &p.claimant, began.Add(maxGuardWait))
+			c.wait(t.Context(), &p.Owner, began.Add(maxWait))
 			if took := time.Since(began); took != want || p.isWaiting() {
 				t.Errorf("the wait took %v, want %v", took, want)
 			}
 		}
-		await(third, maxGuardWait)
+		await(third, maxWait)
 		third.passes(writeN, 1).commit()
-		holder.quiet = time.Now().Add(-guardLease / 5)
-		await(first, guardLease*4/5)
+		holder.quiet = time.Now().Add(-lease / 5)
+		await(first, lease*4/5)
 		if holder.commit(); !second.isWaiting() {
-			t.Error("the end of a transaction has passed on a claim that it had lost")
+			t.Error("the end of a transaction has passed on a request that it had lost")
 		}
 	})
 }
@@ -212,9 +212,9 @@ func TestReadersOfCommonRowOverlap(t *testing.T) {
 	}
 }
 
-// Whatever transactions claim, one of them can continue, and nothing remains after their end.
-func TestGuardsMakeProgress(t *testing.T) {
-	random := rand.New(rand.NewPCG(*guardSeed, 0))
+// Whatever transactions request, one of them can continue, and nothing remains after their end.
+func TestLocksMakeProgress(t *testing.T) {
+	random := rand.New(rand.NewPCG(*seed, 0))
 	texts := []string{
 		readN, writeN, "select * from pot where id = %d", "update pot set m = 1 where id = %d returning n",
 		"delete from pot where id = %d", "insert into pot values(%d)", "select m from pot where id = %d",
@@ -231,7 +231,7 @@ func TestGuardsMakeProgress(t *testing.T) {
 					free = append(free, i)
 				} else if x.blocker(x.ahead()) == nil {
 					t.Fatal("a transaction waits for nobody")
-				} else if c.searches++; c.leadsTo(x, x.by) {
+				} else if c.searches++; c.leadsTo(x, x.owner) {
 					t.Fatal("a transaction waits for itself")
 				}
 			}
@@ -243,18 +243,18 @@ func TestGuardsMakeProgress(t *testing.T) {
 				players[i].commit()
 				players[i] = c.begin()
 			case 2:
-				c.release(&players[anyone].claimant)
+				c.Unlock(&players[anyone].Owner)
 				players[anyone] = c.begin()
 			default:
 				players[i].request(texts[random.IntN(len(texts))], random.IntN(4))
 			}
 		}
 		for _, p := range players {
-			c.release(&p.claimant)
+			c.Unlock(&p.Owner)
 		}
 		for _, g := range c.byRows {
 			if len(g.held)+len(g.queue) > 0 || g.needless == 0 {
-				t.Fatalf("the guard %+v remains", g)
+				t.Fatalf("the lock %+v remains", g)
 			}
 		}
 	}
@@ -265,9 +265,9 @@ func TestSingleInsertTakesItsTurn(t *testing.T) {
 	const insert = "insert into pot values(%d)"
 	c := &contest{t: t}
 	single, ordered := c.begin(), c.begin()
-	ordered.ordersIDs = true
+	ordered.OrdersIDs = true
 	l, text := labelOfText(insert, 1)
-	if c.requestSingle(&single.claimant, l, text) {
+	if c.enqueueWrite(&single.Owner, l, text) {
 		t.Fatal("the first insert waits")
 	}
 	c.begin().passes(insert, 2).commit()

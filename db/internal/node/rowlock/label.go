@@ -1,4 +1,4 @@
-package store
+package rowlock
 
 import (
 	"cmp"
@@ -29,7 +29,7 @@ type label struct {
 	table uint64
 }
 
-// labelOf returns the label of a text that can have a guard, and otherwise the zero label. Its Text ignores values. Its
+// labelOf returns the label of a text that can have a lock, and otherwise the zero label. Its Text ignores values. Its
 // Rows consist of the table, and of the values in conditions with the names before them. Those of an INSERT
 // consist of the table alone, and stand for its next id.
 func labelOf(s *sqlpb.Statement) (l label) {

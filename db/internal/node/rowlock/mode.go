@@ -1,4 +1,4 @@
-package store
+package rowlock
 
 import (
 	"math"
@@ -63,21 +63,21 @@ func (c columns) intersection(other columns) columns {
 	return slices.DeleteFunc(slices.Clone(c), func(name uint64) bool { return !other.has(name) })
 }
 
-// access contains the columns on which the result of a statement depends, and those that it changes.
-type access struct{ reads, writes columns }
+// mode contains the columns on which the result of a statement depends, and those that it changes.
+type mode struct{ reads, writes columns }
 
-// collides reports whether one of two statements changes the result of the other, if they use the same rows. Two
-// writes do not collide by themselves: a transaction repeats its own on top of the other.
-func (a access) collides(b access) bool { return a.reads.meets(b.writes) || a.writes.meets(b.reads) }
+// conflicts reports whether one of two statements changes the result of the other, if they use the same rows. Two
+// writes do not conflict by themselves: a transaction repeats its own on top of the other.
+func (a mode) conflicts(b mode) bool { return a.reads.meets(b.writes) || a.writes.meets(b.reads) }
 
-// collisions returns the columns for which collides is true.
-func (a access) collisions(b access) columns {
+// conflicting returns the columns for which conflicts is true.
+func (a mode) conflicting(b mode) columns {
 	return a.reads.intersection(b.writes).union(a.writes.intersection(b.reads))
 }
 
-// accessOf estimates the access of a text from its words. Each one counts as a column that is read, except in the
+// modeOf estimates the mode of a text from its words. Each one counts as a column that is read, except in the
 // values of an INSERT and in the assignments of an UPDATE.
-func accessOf(text string) access {
+func modeOf(text string) mode {
 	var reads, writes []uint64
 	var previous sqltext.Token
 	scanner, depth := sqltext.NewScanner(text), 0
@@ -112,7 +112,7 @@ func accessOf(text string) access {
 		}
 		previous = t
 	}
-	return access{newColumns(reads), newColumns(writes)}
+	return mode{newColumns(reads), newColumns(writes)}
 }
 
 // precedesColumn reports whether a star after a token stands for all columns.

@@ -1,4 +1,4 @@
-package store
+package rowlock
 
 import (
 	"slices"
@@ -34,22 +34,22 @@ var accesses = []struct{ text, reads, writes string }{
 	{"insert into t(a, b) values(1, 2) returning c", "c", "abcd"},
 }
 
-func TestAccessOf(t *testing.T) {
+func TestModeOf(t *testing.T) {
 	for _, test := range accesses {
-		if a := accessOf(test.text); among(a.reads) != test.reads || among(a.writes) != test.writes {
+		if a := modeOf(test.text); among(a.reads) != test.reads || among(a.writes) != test.writes {
 			t.Errorf("%s reads %q and writes %q", test.text, among(a.reads), among(a.writes))
 		}
 	}
 }
 
 // The operations on the sets of any two texts agree with the membership of each name.
-func FuzzAccessOf(f *testing.F) {
+func FuzzModeOf(f *testing.F) {
 	for i, test := range accesses[1:] {
 		f.Add(test.text, accesses[i].text)
 	}
 	f.Fuzz(func(t *testing.T, first, second string) {
 		labelOf(&sqlpb.Statement{Sql: first})
-		a, b := accessOf(first).reads, accessOf(second).writes
+		a, b := modeOf(first).reads, modeOf(second).writes
 		union, both, meets := a.union(b), a.intersection(b), false
 		for _, name := range slices.Concat(a, b) {
 			meets = meets || a.has(name) && b.has(name)
