@@ -314,11 +314,17 @@ func WithJob(ctx context.Context, job *Job) context.Context { return model.WithJ
 // range. An empty value means the default.
 func CheckSettings(values map[string]string) error { return model.CheckSettings(values) }
 
-// SettingsInBytes returns a copy of settings in which sizes such as 1GiB are plain numbers. Commands must contain this
-// form, which all execution versions read.
+// SettingsInBytes returns a copy of settings in which sizes such as 1GiB are plain numbers, and days are hours.
+// Commands must contain this form, which all execution versions read.
 func SettingsInBytes(values map[string]string) (map[string]string, error) {
 	return model.SettingsInBytes(values)
 }
+
+// SettingHelp describes a setting for users.
+type SettingHelp = model.SettingHelp
+
+// DescribeSettings returns all settings in the order of the manual.
+func DescribeSettings() []SettingHelp { return model.DescribeSettings() }
 
 // Abandoned reports whether err is ErrAbandoned or its stored form.
 func Abandoned(err error) bool { return model.Abandoned(err) }

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"github.com/rsqld/rsqld/db/engine"
 )
 
 var completionShells = []string{"bash", "zsh", "fish"}
@@ -58,9 +60,9 @@ func (c command) flagWords(yield func(name, words string) bool) {
 // settingWords returns the beginnings of the arguments of set.
 func settingWords() string {
 	var words []string
-	for _, s := range clusterSettings {
-		if !strings.HasSuffix(s.name, perDatabase) {
-			words = append(words, s.name+"=")
+	for _, s := range engine.DescribeSettings() {
+		if !s.OfDatabase {
+			words = append(words, s.Name+"=")
 		}
 	}
 	return strings.Join(words, " ")

@@ -11,6 +11,8 @@ var reasons = []reason{
 	{"db/datadir", "Locate CheckUnique", "the node and the commands find what release 0.6.0 has stored behind a link"},
 	{"db/sqlite", "Options.TypedSeries", "the execution version selects it"},
 	{"db/sqlite", "Planner Extended.Planner", "a previous SQLite is in another module"},
+	{"db/sqlite", "Stmt.WatchPages Conn.ForgetPages PageReads DirtyPages", "only this package sees the pages of a read"},
+	{"db/engine", "DescribeSettings SettingHelp", "the help of the commands cannot import db/internal"},
 	{"db/sqltext", "ParseHead Head", "the shell shares this parser with the node, and cannot import db/internal"},
 	{"transport", "Endpoint.Silence", "only the transport sees whether any packet of a member arrives"},
 	{"testcluster/machine", "DependOnSource", "the tests of all folders run the go command"},

@@ -11,36 +11,23 @@ import (
 // The name of a setting of one database is its kind, a dot, and the name of the database.
 // It is a row of _rsqld_settings like the others, and is deleted with its database.
 
-// A sessionDefault is a setting of the cluster that a database can override.
-type sessionDefault struct {
-	kind string
-	// since is the rule with which a database can.
-	since Rule
-}
-
-var sessionDefaults = []sessionDefault{
-	{SettingForeignKeys, databaseSettings},
-	{SettingLongJobs, databaseSettings},
-	{SettingTransactions, SessionDefaults},
-	{SettingRecursiveTriggers, SessionDefaults},
-	{SettingLikeBlobs, SessionDefaults},
-	{SettingQuotedStrings, SessionDefaults},
-}
+// sessionDefaults are the settings of the cluster that a database can override.
+var sessionDefaults = slices.DeleteFunc(slices.Clone(allSettings), func(s setting) bool { return s.perDatabase == 0 })
 
 // defaultOfSetting returns the default that a setting of one database overrides.
-func defaultOfSetting(name string) (_ sessionDefault, ok bool) {
+func defaultOfSetting(name string) (_ setting, ok bool) {
 	for _, d := range sessionDefaults {
-		if strings.HasPrefix(name, d.kind+".") {
+		if strings.HasPrefix(name, d.name+".") {
 			return d, true
 		}
 	}
-	return sessionDefault{}, false
+	return setting{}, false
 }
 
 // SettingsOf returns the names of the settings that change how a database behaves, always in the same order.
 func SettingsOf(database string) (names []string) {
 	for _, d := range sessionDefaults {
-		names = append(names, d.kind+"."+database)
+		names = append(names, d.name+"."+database)
 	}
 	return names
 }
@@ -49,8 +36,8 @@ func SettingsOf(database string) (names []string) {
 func CopySettings(values map[string]string, from, to string) map[string]string {
 	copied := make(map[string]string)
 	for _, d := range sessionDefaults {
-		if value := values[d.kind+"."+from]; value != "" {
-			copied[d.kind+"."+to] = value
+		if value := values[d.name+"."+from]; value != "" {
+			copied[d.name+"."+to] = value
 		}
 	}
 	return copied
@@ -58,9 +45,10 @@ func CopySettings(values map[string]string, from, to string) map[string]string {
 
 // SettingsIn returns s with the defaults of the sessions of a database. The values have passed CheckSettingChanges.
 func SettingsIn(database string, s Settings, ofCluster, ofDatabases map[string]string) Settings {
+	table := s.table()
 	for _, d := range sessionDefaults {
-		value := cmp.Or(ofDatabases[d.kind+"."+database], ofCluster[d.kind], SettingDefaults[d.kind])
-		_ = s.parse(d.kind, value) // it is valid
+		value := cmp.Or(ofDatabases[d.name+"."+database], ofCluster[d.name], d.initial)
+		_ = table.parse(d.name, value) // it is valid
 	}
 	return s
 }
@@ -105,6 +93,7 @@ func SplitSettings(values map[string]string) (ofCluster, ofDatabases map[string]
 // check that these databases exist.
 func CheckSettingChanges(values map[string]string) error {
 	ofCluster, ofDatabases := SplitSettings(values)
+	table := new(Settings).table()
 	for _, name := range slices.Sorted(maps.Keys(ofDatabases)) {
 		if IsOriginSetting(name) {
 			if len(ofDatabases[name]) > maxOriginBytes {
@@ -113,7 +102,7 @@ func CheckSettingChanges(values map[string]string) error {
 			continue
 		}
 		d, _ := defaultOfSetting(name)
-		if err := new(Settings).parse(d.kind, cmp.Or(ofDatabases[name], SettingDefaults[d.kind])); err != nil {
+		if err := table.parse(d.name, cmp.Or(ofDatabases[name], d.initial)); err != nil {
 			return fmt.Errorf("setting %q: %w", name, err)
 		}
 	}

@@ -164,8 +164,8 @@ func (s *State) loadSettings(conn *sqlite.Conn) error {
 	delete(stored, predecessorsRow)
 	stored, s.DatabaseSettings = model.SplitSettings(stored)
 	s.Settings = model.WithDefaults(stored)
-	for name, r := range model.SettingRules {
-		if !r.In(s.Execution.Version) {
+	for name := range s.Settings {
+		if r, _ := model.RuleOfSetting(name, ""); !r.In(s.Execution.Version) {
 			delete(s.Settings, name)
 		}
 	}
