@@ -4,10 +4,20 @@ import (
 	"context"
 
 	"github.com/spf13/pflag"
+
+	"github.com/rsqld/rsqld/shell/repl"
 )
 
 // localUsage is the description of --local.
 const localUsage = "use the state of the node without asking a quorum; it may be outdated"
+
+// exportOptions returns the options of the shell for the flag --local.
+func exportOptions(local bool) repl.Options {
+	if local {
+		return repl.Options{Level: "local"}
+	}
+	return repl.Options{}
+}
 
 func backupCommand() command {
 	return command{
@@ -15,10 +25,11 @@ func backupCommand() command {
 		summary: "write a database to a plain SQLite file or to stdout, or all of them to a directory",
 		define: func(flags *pflag.FlagSet) action {
 			var t target
+			var o repl.Backup
 			all := flags.Bool("all", false, "write all databases to the directory DIR, with their limits, the settings and the users")
 			withoutVariables(flags, "all")
-			force := flags.Bool("force", false, "replace FILE or the backup in DIR if it exists, when the new one is complete")
-			quick := flags.Bool("quick", false, "check the copy with quick_check, which does not compare indexes with their tables")
+			flags.BoolVar(&o.Force, "force", false, "replace FILE or the backup in DIR if it exists, when the new one is complete")
+			flags.BoolVar(&o.Quick, "quick", false, "check the copy with quick_check, which does not compare indexes with their tables")
 			local := flags.Bool("local", false, localUsage)
 			t.databaseFlag(flags, "back up")
 			t.flags(flags)
@@ -31,7 +42,7 @@ func backupCommand() command {
 						return usageError("--all excludes --local, because the users need a quorum: back up each database with --database")
 					}
 					tuneCollector()
-					return e.backUpAll(ctx, t, args[0], *force, *quick)
+					return e.backUpAll(ctx, t, args[0], o.Force, o.Quick)
 				}
 				if len(args) == 0 {
 					return usageError("no file given; usage: rsqld backup FILE, or - for stdout")
@@ -40,14 +51,8 @@ func backupCommand() command {
 					return usageError("cannot write a database to a terminal: give a file name, or redirect stdout")
 				}
 				tuneCollector() // each piece of the file is garbage at once
-				line := []string{".backup"}
-				if *force {
-					line = append(line, "--force")
-				}
-				if *quick {
-					line = append(line, "--quick")
-				}
-				return e.runExport(ctx, t, *local, append(line, args[0])...)
+				o.Path = args[0]
+				return e.perform(ctx, t, exportOptions(*local), o)
 			}
 		},
 	}

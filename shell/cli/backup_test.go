@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -17,6 +18,7 @@ func TestExportCommands(t *testing.T) {
 		{"backup --local " + path, "backup local"},
 		{"backup -force " + path, "backup "},
 		{"dump", "dump "},
+		{"dump --table=--force --table=--to", "dump  --force --to"},
 		{"dump --local " + path, "dump local"},
 		{"dump --table t% --table u", "dump  t% u"},
 	} {
@@ -31,4 +33,17 @@ func TestExportCommands(t *testing.T) {
 	w.StdoutTerminal = true
 	w.expect(t, 2, "", "to a terminal")
 	newWorld("dump", "--force").expect(t, 2, "", "--force requires a FILE")
+}
+
+// The name of a file never becomes an option.
+func TestFilesWithDashes(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, name := range []string{"-x.sqlite", "--force", "--yes"} {
+		if err := os.WriteFile(name, []byte("\x00 no database"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		newWorld("backup", "--", name).expect(t, 1, "", name+" exists")
+		newWorld("dump", "--", name).expect(t, 1, "", name+" exists")
+		newWorld("restore", "--yes", "--", name+".gz").expect(t, 1, "", "open "+name+".gz")
+	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/spf13/pflag"
+
+	"github.com/rsqld/rsqld/shell/repl"
 )
 
 func caCommand() command {
@@ -12,21 +14,15 @@ func caCommand() command {
 		summary: "replace the key that signs all certificates, in two steps; --finish is the second one",
 		define: func(flags *pflag.FlagSet) action {
 			var t target
+			var o repl.Rotation
 			t.flags(flags)
-			finish := flags.Bool("finish", false, "stop accepting the old key: certificates and tokens issued before the first step become invalid")
-			force := flags.Bool("force", false, "with --finish: continue even if users have no credential that remains valid")
+			flags.BoolVar(&o.Finish, "finish", false, "stop accepting the old key: certificates and tokens issued before the first step become invalid")
+			flags.BoolVar(&o.Force, "force", false, "with --finish: continue even if users have no credential that remains valid")
 			return func(ctx context.Context, e *Environment, args []string) error {
 				if len(args) == 0 || args[0] != "rotate" {
 					return usageError("no action given; usage: rsqld ca rotate [--finish [--force]]")
 				}
-				line := []string{".ca", "rotate"}
-				if *finish {
-					line = append(line, "--finish")
-				}
-				if *force {
-					line = append(line, "--force")
-				}
-				return e.runDot(ctx, t, line...)
+				return e.perform(ctx, t, repl.Options{}, o)
 			}
 		},
 	}

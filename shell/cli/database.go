@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/spf13/pflag"
@@ -12,73 +13,60 @@ import (
 // databaseActions are the values of the first argument.
 var databaseActions = []string{"list", "create", "drop", "limit"}
 
-// databaseOptions contains the flags of database.
-type databaseOptions struct {
-	maxSize, from string
-	yes           bool
-}
-
 func databaseCommand() command {
 	return command{
 		name: "database", args: "list | create NAME | drop NAME | limit NAME SIZE|off", most: 3, actions: databaseActions,
 		summary: "list, create, copy or drop databases, or limit the size of one",
 		define: func(flags *pflag.FlagSet) action {
 			var t target
-			var o databaseOptions
-			flags.Var((*nonEmpty)(&o.maxSize), "max-size", "with create: maximum `SIZE` of the database, like 1GiB (default: the setting databases.max_bytes)")
-			flags.Var(single{(*nonEmpty)(&o.from)}, "from", "with create: copy the content, the maximum size and the settings of the database `NAME`")
+			var o repl.Database
+			var maxSize string
+			flags.Var((*nonEmpty)(&maxSize), "max-size", "with create: maximum `SIZE` of the database, like 1GiB (default: the setting databases.max_bytes)")
+			flags.Var(single{(*nonEmpty)(&o.From)}, "from", "with create: copy the content, the maximum size and the settings of the database `NAME`")
 			withoutVariables(flags, "from")
 			onlyWith(flags, "create", "max-size", "from")
-			flags.BoolVar(&o.yes, "yes", false, "with drop: do not ask")
+			flags.BoolVar(&o.Yes, "yes", false, "with drop: do not ask")
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {
-				line, err := o.line(args)
-				if err != nil {
+				if err := parseDatabase(&o, args, maxSize); err != nil {
 					return err
 				}
-				if args[0] == "drop" && !o.yes && !(e.StdinTerminal && e.StderrTerminal) {
+				if args[0] == "drop" && !o.Yes && !(e.StdinTerminal && e.StderrTerminal) {
 					return usageError("a drop deletes the database %s and its users: confirm it with --yes", args[1])
 				}
-				return e.runLine(ctx, t.ofCluster(), repl.Options{Confirm: e.confirm}, line)
+				return e.perform(ctx, t.ofCluster(), repl.Options{Confirm: e.confirm}, o)
 			}
 		},
 	}
 }
 
-// line checks the arguments and flags, and returns the dot command for them.
-func (o databaseOptions) line(args []string) ([]string, error) {
+// parseDatabase checks the arguments and flags, and completes the operation.
+func parseDatabase(o *repl.Database, args []string, maxSize string) (err error) {
 	if err := checkAction(args, "rsqld database ACTION [NAME]", databaseActions); err != nil {
-		return nil, err
+		return err
 	}
-	line := append([]string{".database"}, args...)
-	var err error
-	switch action := args[0]; {
-	case action == "list" && len(args) > 1:
-		return nil, usageError("database list takes no argument")
-	case action == "list":
-		return line, nil
-	case action == "limit" && len(args) < 3:
-		return nil, usageError("a database and a size are required; usage: rsqld database limit NAME SIZE|off")
-	case action == "limit":
-		_, err = engine.ParseSizeLimit(args[2])
+	switch o.Action = args[0]; {
+	case o.Action == "list" && len(args) > 1:
+		return usageError("database list takes no argument")
+	case o.Action == "list":
+		return nil
+	case o.Action == "limit" && len(args) < 3:
+		return usageError("a database and a size are required; usage: rsqld database limit NAME SIZE|off")
+	case o.Action == "limit":
+		o.MaxBytes, err = engine.ParseSizeLimit(args[2])
 	case len(args) < 2:
-		return nil, usageError("no database given; usage: rsqld database %s NAME", action)
+		return usageError("no database given; usage: rsqld database %s NAME", o.Action)
 	case len(args) > 2:
-		return nil, usageError("unexpected argument %q; usage: rsqld database %s NAME", args[2], action)
-	case action == "drop" && o.yes:
-		line = append(line, "--yes")
-	case o.maxSize != "":
-		_, err = engine.ParseSizeLimit(o.maxSize)
-		line = append(line, "--max-size", o.maxSize)
+		return usageError("unexpected argument %q; usage: rsqld database %s NAME", args[2], o.Action)
+	case maxSize != "":
+		o.MaxBytes, err = engine.ParseSizeLimit(maxSize)
 	}
-	if err == nil && o.from != "" {
-		line, err = append(line, "--from", o.from), repl.CheckDatabaseName(o.from)
+	if err == nil && o.From != "" {
+		err = repl.CheckDatabaseName(o.From)
 	}
-	if err == nil {
-		err = repl.CheckDatabaseName(args[1])
+	o.Name = args[1]
+	if err := cmp.Or(err, repl.CheckDatabaseName(o.Name)); err != nil {
+		return asUsage(err)
 	}
-	if err != nil {
-		return nil, asUsage(err)
-	}
-	return line, nil
+	return nil
 }

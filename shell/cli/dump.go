@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/spf13/pflag"
+
+	"github.com/rsqld/rsqld/shell/repl"
 )
 
 func dumpCommand() command {
@@ -11,24 +13,21 @@ func dumpCommand() command {
 		name: "dump", args: "[FILE]", most: 1, summary: "write a database as SQL text to stdout, or to a file",
 		define: func(flags *pflag.FlagSet) action {
 			var t target
-			force := flags.Bool("force", false, "replace FILE if it exists, when the new file is complete")
+			var o repl.Dump
+			flags.BoolVar(&o.Force, "force", false, "replace FILE if it exists, when the new file is complete")
 			local := flags.Bool("local", false, localUsage)
-			only := flags.StringArray("table", nil, "dump only tables and views whose name matches `PATTERN` as in LIKE, may be repeated")
+			flags.StringArrayVar(&o.Patterns, "table", nil,
+				"dump only tables and views whose name matches `PATTERN` as in LIKE, may be repeated")
 			t.databaseFlag(flags, "dump")
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {
-				line := []string{".dump"}
-				toFile := len(args) == 1 && args[0] != "-"
-				if toFile {
-					line = append(line, "--to", args[0])
+				if len(args) == 1 && args[0] != "-" {
+					o.Path = args[0]
 				}
-				if *force {
-					if !toFile {
-						return usageError("--force requires a FILE")
-					}
-					line = append(line, "--force")
+				if o.Force && o.Path == "" {
+					return usageError("--force requires a FILE")
 				}
-				return e.runExport(ctx, t, *local, append(line, *only...)...)
+				return e.perform(ctx, t, exportOptions(*local), o)
 			}
 		},
 	}

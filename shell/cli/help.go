@@ -8,6 +8,9 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/shell/repl"
 )
 
 func helpCommand() command {
@@ -101,6 +104,16 @@ func printFlags(w io.Writer, c command) {
 			// All switches are off by default: the hint of pflag that =false turns one off is useless.
 			usages := strings.ReplaceAll(sets[i].FlagUsagesWrapped(110), "[=true|false]", strings.Repeat(" ", len("[=true|false]")))
 			fmt.Fprintf(w, "\n%s:\n%s", groups[i].title, usages)
+		}
+	}
+}
+
+func printSettings(w io.Writer) {
+	fmt.Fprint(w, "\nsettings with their defaults, which an empty value restores:\n")
+	for _, s := range engine.DescribeSettings() {
+		fmt.Fprintf(w, "  %s=%s (%s)\n", s.Name, s.Default, s.Values)
+		for line := range strings.Lines(repl.Wrap(s.Meaning, 100) + "\n") {
+			fmt.Fprint(w, "      ", strings.TrimLeft(line, " "))
 		}
 	}
 }

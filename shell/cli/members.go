@@ -31,7 +31,7 @@ func clusterCommand(name, args string, most int, summary string, actions ...stri
 				case name == "cancel":
 					return usageError("no session given; usage: rsqld cancel SESSION; rsqld sessions lists them")
 				}
-				return e.runDot(ctx, t, append([]string{"." + name}, args...)...)
+				return e.perform(ctx, t, repl.Options{}, repl.Call{Name: name, Args: args})
 			}
 		},
 	}

@@ -59,11 +59,8 @@ func isDirectory(path string) bool {
 // restore replaces a database by a SQLite file. It asks the user unless yes is set. shown replaces the path in messages, unless
 // it is empty.
 func (e *Environment) restore(ctx context.Context, t target, file, shown string, yes bool) error {
-	line := []string{".restore"}
-	if yes {
-		line = append(line, "--yes")
-	}
-	err := e.runLine(ctx, t, repl.Options{Confirm: e.confirm, Stdin: e.Stdin, RestoreName: shown}, append(line, file))
+	options := repl.Options{Confirm: e.confirm, Stdin: e.Stdin, RestoreName: shown}
+	err := e.perform(ctx, t, options, repl.Restore{Path: file, Yes: yes})
 	if name, _ := t.selected(); name != "" && errors.Is(err, driver.ErrNoDatabase) {
 		return usageError("a restore creates no database, `rsqld database create %s` does: %w", name, err)
 	}

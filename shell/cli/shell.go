@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 
 	"github.com/rsqld/rsqld/shell/repl"
@@ -130,32 +129,14 @@ func (e *Environment) endAtSignal() (stop func()) {
 	return func() { stopSignals(); close(done) }
 }
 
-// runDot runs one dot command, for the subcommand with the same name.
-func (e *Environment) runDot(ctx context.Context, t target, line ...string) error {
-	return e.runLine(ctx, t, repl.Options{}, line)
-}
-
-// runExport is like runDot, at level local if local is set.
-func (e *Environment) runExport(ctx context.Context, t target, local bool, line ...string) error {
-	var options repl.Options
-	if local {
-		options.Level = "local"
-	}
-	return e.runLine(ctx, t, options, line)
-}
-
-// runLine is like runDot, with the options of the shell.
-func (e *Environment) runLine(ctx context.Context, t target, options repl.Options, line []string) error {
-	return e.sql(ctx, t, options, []input{{text: quoteWords(line)}})
-}
-
-// quoteWords returns a dot command line that consists of words.
-func quoteWords(words []string) string {
-	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
-	for i, word := range words[1:] {
-		words[i+1] = `"` + escape.Replace(word) + `"`
-	}
-	return strings.Join(words, " ")
+// perform opens a session and runs the operation of a subcommand.
+func (e *Environment) perform(ctx context.Context, t target, options repl.Options, o repl.Operation) error {
+	stop := func() {}
+	defer func() { stop() }()
+	return e.withShell(ctx, t, options, func(shell *repl.Shell) error {
+		shell.Interrupts, stop = e.Notify(os.Interrupt, syscall.SIGTERM) // until now, they end the wait for a session
+		return shell.Perform(ctx, o)
+	})
 }
 
 // shellExit closes the shell and returns the exit error of the program. err is the error with which the shell ended.

@@ -5,13 +5,9 @@ import (
 	"fmt"
 
 	"github.com/spf13/pflag"
-)
 
-// tokenOptions contains the flags of token.
-type tokenOptions struct {
-	learner, rotate bool
-	ttl             string
-}
+	"github.com/rsqld/rsqld/shell/repl"
+)
 
 func tokenCommand() command {
 	return command{
@@ -19,44 +15,44 @@ func tokenCommand() command {
 		summary: "print a token that admits one node, list the join tokens, or revoke one",
 		define: func(flags *pflag.FlagSet) action {
 			var t target
-			var o tokenOptions
-			flags.BoolVar(&o.learner, "learner", false, "the token admits learners only")
-			flags.StringVar(&o.ttl, "ttl", "", "lifetime of the token, `DURATION` such as 90m or 7d (default 1h)")
-			flags.BoolVar(&o.rotate, "rotate", false, "print a token for any number of nodes, which expires 24h after the third voter has joined, and revoke all other join tokens")
+			learner := flags.Bool("learner", false, "the token admits learners only")
+			ttl := flags.String("ttl", "", "lifetime of the token, `DURATION` such as 90m or 7d (default 1h)")
+			rotate := flags.Bool("rotate", false, "print a token for any number of nodes, which expires 24h after the third voter has joined, and revoke all other join tokens")
 			onlyWith(flags, "", "learner", "ttl", "rotate")
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {
-				line, err := o.line(args)
+				operation, err := tokenOperation(args, *learner, *rotate, *ttl)
 				if err != nil {
 					return err
 				}
-				if o.learner && !onCommandLine(flags, "learner") {
+				if *learner && !onCommandLine(flags, "learner") {
 					fmt.Fprintln(e.Stderr, "note: RSQLD_LEARNER is set, so the token admits only learners; "+
 						"--learner=false admits a voter")
 				}
-				return e.runDot(ctx, t, line...)
+				return e.perform(ctx, t, repl.Options{}, operation)
 			}
 		},
 	}
 }
 
-// line returns the dot command for the arguments and flags.
-func (o tokenOptions) line(args []string) ([]string, error) {
-	var options []string
-	if o.learner {
-		options = append(options, "--learner")
+// tokenOperation checks the arguments and flags.
+func tokenOperation(args []string, learner, rotate bool, ttl string) (repl.Operation, error) {
+	var options repl.Token
+	if learner {
+		options = append(options, "learner")
 	}
-	if o.rotate {
-		options = append(options, "--rotate")
+	if rotate {
+		options = append(options, "rotate")
 	}
-	if o.ttl != "" {
-		if _, err := parseTTL("ttl", o.ttl); err != nil {
+	if ttl != "" {
+		if _, err := parseTTL("ttl", ttl); err != nil {
 			return nil, err
 		}
-		options = append(options, "--ttl="+o.ttl)
+		options = append(options, "ttl="+ttl)
 	}
 	switch {
 	case len(args) == 0:
+		return options, nil
 	case args[0] != "list" && args[0] != "revoke": // the argument may be a secret, so the error does not repeat it
 		return nil, usageError("unknown action; usage: rsqld token [list | revoke ID]")
 	case args[0] == "revoke" && len(args) < 2:
@@ -64,5 +60,5 @@ func (o tokenOptions) line(args []string) ([]string, error) {
 	case args[0] == "list" && len(args) > 1:
 		return nil, usageError("token list takes no argument")
 	}
-	return append(append([]string{".token"}, args...), options...), nil
+	return repl.Call{Name: "token", Args: args}, nil
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/spf13/pflag"
+
+	"github.com/rsqld/rsqld/shell/repl"
 )
 
 func topCommand() command {
@@ -11,25 +13,22 @@ func topCommand() command {
 		name: "top", summary: "list the statements that took the most time, with their scanned rows or their query plans",
 		define: func(flags *pflag.FlagSet) action {
 			var t target
+			var o repl.Top
 			var since string
 			flags.Var((*nonEmpty)(&since), "since",
 				"count only the last `DURATION`, such as 5m (default: since the nodes started)")
-			plans := flags.Bool("plans", false, "show the query plans of the first ten, and foreign keys without an index")
+			flags.BoolVar(&o.Plans, "plans", false, "show the query plans of the first ten, and foreign keys without an index")
 			withoutVariables(flags, "since", "plans")
 			t.databaseFlag(flags, "list the statements of")
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, _ []string) error {
-				line := []string{".top"}
 				if since != "" {
 					if _, err := parseTTL("since", since); err != nil {
 						return err
 					}
-					line = append(line, "--since", since)
+					o.Since = []string{since}
 				}
-				if *plans {
-					line = append(line, "--plans")
-				}
-				return e.runDot(ctx, t, line...)
+				return e.perform(ctx, t, repl.Options{}, o)
 			}
 		},
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/spf13/pflag"
+
+	"github.com/rsqld/rsqld/shell/repl"
 )
 
 func upgradeCommand() command {
@@ -15,11 +17,11 @@ func upgradeCommand() command {
 			t.flags(flags)
 			back := flags.Bool("back", false, "return to the previous version, so that the previous program can be started again")
 			return func(ctx context.Context, e *Environment, _ []string) error {
-				line := []string{".upgrade"}
+				o := repl.Call{Name: "upgrade"}
 				if *back {
-					line = append(line, "back")
+					o.Args = []string{"back"}
 				}
-				err := e.runDot(ctx, t, line...)
+				err := e.perform(ctx, t, repl.Options{}, o)
 				if err == nil && *back {
 					fmt.Fprintln(e.Stderr, "next: start the previous program on one node after the other. The setting cluster.upgrade is now manual.")
 				}

@@ -111,7 +111,8 @@ func (e *Environment) user(ctx context.Context, t target, o userOptions, args []
 	if options.Certificate {
 		return e.userCertificate(ctx, t, o.output, action, name, options)
 	}
-	return e.runDot(ctx, t, append([]string{".user"}, args...)...)
+	user := repl.User{Action: action, Name: name, UserOptions: options, HasArguments: len(args) > 1}
+	return e.perform(ctx, t, repl.Options{}, user)
 }
 
 // arguments returns all options as control.ParseUserOptions takes them.

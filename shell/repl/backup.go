@@ -2,12 +2,11 @@ package repl
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
-	"strings"
 
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/shell/internal/wholefile"
@@ -24,18 +23,28 @@ func exportCommands() []Command {
 		{".dump", "[--to FILE [--force]] [PATTERN …]",
 			"write the database as SQL text; PATTERN selects tables, as for LIKE. The text has the state of one log index", 0, maxPatterns + 3, dotDump},
 		{".backup", "[--force] [--quick] FILE",
-			"write the database to a SQLite file; it has the state of one log index. - is stdout. --quick does not check the indexes", 1, 3, dotBackup},
+			"write the database to a SQLite file; it has the state of one log index. - is stdout. --quick does not check the indexes", 1, 4, dotBackup},
 	}
 }
 
-func dotBackup(ctx context.Context, s *Shell, args []string) error {
-	others := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return arg == "--quick" || arg == "-quick" })
-	path, force, err := fileAndOption(exportCommands()[1], "--force", others)
+func dotBackup(ctx context.Context, s *Shell, args []string) (err error) {
+	var o Backup
+	o.Path, err = parseFile(exportCommands()[1], args, map[string]*bool{"--force": &o.Force, "--quick": &o.Quick})
 	if err != nil {
 		return err
 	}
-	x := &export{shell: s, verb: "backup", quick: len(others) < len(args), did: "backed up", path: path}
-	return x.toFile(ctx, force)
+	return o.run(ctx, s)
+}
+
+// Backup is the Operation of .backup.
+type Backup struct {
+	Path         string
+	Force, Quick bool
+}
+
+func (o Backup) run(ctx context.Context, s *Shell) error {
+	x := &export{shell: s, verb: "backup", quick: o.Quick, did: "backed up", path: o.Path}
+	return x.toFile(ctx, o.Force)
 }
 
 // export is a backup or a dump in progress.
@@ -141,46 +150,34 @@ func (x *export) stage(s control.BackupStage) {
 // maxPatterns is the maximum number of patterns of .dump.
 const maxPatterns = 64
 
-// dumpOrder contains the arguments of .dump.
-type dumpOrder struct {
-	path     string // empty: the current output
-	force    bool
-	patterns []string
-}
-
-func parseDump(args []string) (order dumpOrder, err error) {
-	for i := 0; i < len(args); i++ {
-		if !strings.HasPrefix(args[i], "-") || args[i] == stdoutName {
-			order.patterns = append(order.patterns, args[i])
-			continue
-		}
-		switch flag := "--" + strings.TrimLeft(args[i], "-"); flag {
-		case "--force":
-			order.force = true
-		case "--to":
-			if i++; i == len(args) {
-				return order, errors.New("--to requires a file name")
-			}
-			order.path = args[i]
-		default:
-			return order, oneOf("option", flag, []string{"--to", "--force"})
-		}
-	}
-	if order.force && order.path == "" {
-		return order, errors.New("--force requires --to")
-	}
-	return order, nil
+// Dump is the Operation of .dump.
+type Dump struct {
+	Path     string // empty: the current output
+	Force    bool
+	Patterns []string
 }
 
 // dotDump writes the database as SQL text.
-func dotDump(ctx context.Context, s *Shell, args []string) error {
-	order, err := parseDump(args)
+func dotDump(ctx context.Context, s *Shell, args []string) (err error) {
+	var o Dump
+	set := func(option, path string) bool {
+		o.Path, o.Force = cmp.Or(path, o.Path), o.Force || option == "--force"
+		return true
+	}
+	o.Patterns, err = parseOptions(args, []string{"--to", "--force"}, map[string]string{"--to": "a file name"}, set)
+	if err == nil && o.Force && o.Path == "" {
+		err = errors.New("--force requires --to")
+	}
 	if err != nil {
 		return fmt.Errorf("%w; usage: .dump %s", err, exportCommands()[0].Usage)
 	}
-	x := &export{shell: s, verb: "dump", did: "dumped", path: order.path, tables: order.patterns}
-	if order.path != "" {
-		return x.toFile(ctx, order.force)
+	return o.run(ctx, s)
+}
+
+func (o Dump) run(ctx context.Context, s *Shell) error {
+	x := &export{shell: s, verb: "dump", did: "dumped", path: o.Path, tables: o.Patterns}
+	if o.Path != "" {
+		return x.toFile(ctx, o.Force)
 	}
 	out := s.sink()
 	x.silent = s.Terminal && out.file == nil // the printed text shows the progress

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"runtime"
 	"slices"
@@ -89,12 +90,7 @@ func (s *Shell) runDot(ctx context.Context, name string, number int, line string
 	if err != nil {
 		return s.fail(Statement{Line: number}, name, err)
 	}
-	err = s.interruptible(ctx, func(ctx context.Context) error {
-		err := s.dispatch(ctx, line)
-		_ = s.sink().Flush() // returns the same error below
-		s.sayMoved()
-		return err
-	})
+	err = s.runCommand(ctx, func(ctx context.Context) error { return s.dispatch(ctx, line) })
 	if once != nil && s.once == once {
 		err = s.endOnce(err)
 	}
@@ -181,23 +177,46 @@ func oneOf(what, word string, known []string) error {
 	return fmt.Errorf("unknown %s %q; use one of %s", what, word, strings.Join(known, ", "))
 }
 
-// fileAndOption parses the arguments of a command that has a file and one option, such as --force.
-func fileAndOption(c Command, option string, args []string) (path string, given bool, err error) {
-	var paths []string
-	for _, arg := range args {
-		switch {
-		case arg == option || arg == option[1:]:
-			given = true
-		case len(arg) > 1 && arg[0] == '-':
-			return "", false, oneOf("option", arg, []string{option})
-		default:
-			paths = append(paths, arg)
+// parseOptions calls set for each option among the arguments of a command, and returns the other arguments. values
+// describes the values of the known options that have one. No option follows "--".
+func parseOptions(
+	args, known []string, values map[string]string, set func(option, value string) (valid bool),
+) (rest []string, _ error) {
+	for i := 0; i < len(args); i++ {
+		if args[i] == "--" {
+			return append(rest, args[i+1:]...), nil
+		}
+		if !strings.HasPrefix(args[i], "-") || args[i] == userfile.StdinName {
+			rest = append(rest, args[i])
+			continue
+		}
+		option, value, valued := strings.Cut("--"+strings.TrimLeft(args[i], "-"), "=")
+		switch wanted := values[option]; {
+		case !slices.Contains(known, option):
+			return nil, oneOf("option", option, known)
+		case wanted == "" && valued:
+			return nil, fmt.Errorf("%s takes no value", option)
+		case wanted != "" && !valued:
+			if i++; i == len(args) {
+				return nil, fmt.Errorf("%s requires %s", option, wanted)
+			}
+			value = args[i]
+		}
+		if !set(option, value) {
+			return nil, fmt.Errorf("%s %q is not %s", option, value, values[option])
 		}
 	}
+	return rest, nil
+}
+
+// parseFile parses the arguments of a command that has a file and some switches, such as --force.
+func parseFile(c Command, args []string, switches map[string]*bool) (path string, _ error) {
+	set := func(option, _ string) bool { *switches[option] = true; return true }
+	paths, err := parseOptions(args, slices.Sorted(maps.Keys(switches)), nil, set)
 	if len(paths) != 1 {
-		return "", false, fmt.Errorf("usage: %s", c.synopsis())
+		return "", cmp.Or(err, fmt.Errorf("usage: %s", c.synopsis()))
 	}
-	return paths[0], given, nil
+	return paths[0], nil
 }
 
 // helpColumn is the column at which the descriptions begin in the list of commands.

@@ -15,7 +15,13 @@ func dotToken(ctx context.Context, s *Shell, args []string) error {
 	if len(args) > 0 && (args[0] == "list" || args[0] == "revoke") {
 		return dotControl("token", "maker", "age")(ctx, s, args)
 	}
-	options := credentialOptions(args)
+	return Token(credentialOptions(args)).run(ctx, s)
+}
+
+// Token is the Operation of .token that creates one. It has the options of the cluster's verb.
+type Token []string
+
+func (options Token) run(ctx context.Context, s *Shell) error {
 	for i, option := range options {
 		text, is := strings.CutPrefix(option, "ttl=")
 		if !is || text == "never" { // the cluster explains why it refuses this one
@@ -34,7 +40,6 @@ func dotToken(ctx context.Context, s *Shell, args []string) error {
 // userActions are the first arguments of .user.
 var userActions = []string{"add", "list", "remove", "revoke", "set", "token", "tokens"}
 
-// dotUser prints only the text of a new token. All other answers are tables.
 func dotUser(ctx context.Context, s *Shell, args []string) error {
 	action := args[0]
 	if err := oneOf("action", action, userActions); err != nil {
@@ -52,13 +57,27 @@ func dotUser(ctx context.Context, s *Shell, args []string) error {
 		}
 	}
 	s.warnOfOverrides(options)
-	o, warnings := o.Applicable(action)
+	return User{Action: action, Name: name, UserOptions: o, HasArguments: len(args) > 1}.run(ctx, s)
+}
+
+// User is the Operation of .user.
+type User struct {
+	Action, Name string
+	control.UserOptions
+	// HasArguments reports that anything follows the action.
+	HasArguments bool
+}
+
+// run prints only the text of a new token. All other answers are tables.
+func (u User) run(ctx context.Context, s *Shell) error {
+	action, name := u.Action, u.Name
+	o, warnings := u.Applicable(action)
 	for _, warning := range warnings {
 		s.warnf("%s", warning)
 	}
 	switch {
 	case action == "list":
-		if len(args) > 1 {
+		if u.HasArguments {
 			s.warnf("user list takes no name and no option, and shows all users")
 		}
 		return s.control(ctx, "user", action)

@@ -12,32 +12,29 @@ import (
 	"github.com/rsqld/rsqld/db/engine"
 )
 
-// databaseActions are the first arguments of .database.
-var databaseActions = []string{"create", "drop", "limit", "list"}
-
-// databaseOrder contains the arguments of .database.
-type databaseOrder struct {
-	action, name string
+// Database is the Operation of .database.
+type Database struct {
+	Action, Name string
 	control.DatabaseOptions
-	yes bool
+	Yes bool
 }
 
 // parseDatabaseOrder parses the arguments of .database, which lists the databases without any, as in sqlite3.
-func parseDatabaseOrder(args []string) (o databaseOrder, err error) {
+func parseDatabaseOrder(args []string) (o Database, err error) {
 	if len(args) == 0 {
-		return databaseOrder{action: "list"}, nil
+		return Database{Action: "list"}, nil
 	}
-	if err := oneOf("action", args[0], databaseActions); err != nil {
+	if err := oneOf("action", args[0], []string{"create", "drop", "limit", "list"}); err != nil {
 		return o, err
 	}
-	o.action = args[0]
+	o.Action = args[0]
 	var words, sizes, sources []string
 	values := map[string]*[]string{"--max-size": &sizes, "--from": &sources}
 	for rest := args[1:]; len(rest) > 0; rest = rest[1:] {
 		switch option, value, valued := strings.Cut(rest[0], "="); {
-		case o.action == "drop" && rest[0] == "--yes":
-			o.yes = true
-		case o.action == "create" && values[option] != nil && (valued || len(rest) > 1):
+		case o.Action == "drop" && rest[0] == "--yes":
+			o.Yes = true
+		case o.Action == "create" && values[option] != nil && (valued || len(rest) > 1):
 			if !valued {
 				value, rest = rest[1], rest[1:]
 			}
@@ -46,17 +43,17 @@ func parseDatabaseOrder(args []string) (o databaseOrder, err error) {
 			words = append(words, rest[0])
 		}
 	}
-	if o.action == "list" && len(words) == 0 {
+	if o.Action == "list" && len(words) == 0 {
 		return o, nil
 	}
-	if o.action == "limit" && len(words) == 2 {
+	if o.Action == "limit" && len(words) == 2 {
 		words, sizes = words[:1], words[1:]
 	}
-	if o.action == "list" || len(words) != 1 || len(sizes) > 1 || len(sources) > 1 || o.action == "limit" && sizes == nil {
+	if o.Action == "list" || len(words) != 1 || len(sizes) > 1 || len(sources) > 1 || o.Action == "limit" && sizes == nil {
 		return o, fmt.Errorf("usage: %s", databaseCommands()[2].synopsis())
 	}
-	o.name = words[0]
-	if err = CheckDatabaseName(o.name); err == nil && sizes != nil {
+	o.Name = words[0]
+	if err = CheckDatabaseName(o.Name); err == nil && sizes != nil {
 		o.MaxBytes, err = engine.ParseSizeLimit(sizes[0])
 	}
 	if err == nil && sources != nil {
@@ -67,40 +64,45 @@ func parseDatabaseOrder(args []string) (o databaseOrder, err error) {
 
 func dotDatabase(ctx context.Context, s *Shell, args []string) error {
 	o, err := parseDatabaseOrder(args)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case o.action == "list":
+	}
+	return o.run(ctx, s)
+}
+
+func (o Database) run(ctx context.Context, s *Shell) error {
+	switch {
+	case o.Action == "list":
 		return dotDatabases(ctx, s, nil)
 	case s.Client.Transaction() != driver.TxNone: // the command could wait for its write lock
-		return fmt.Errorf("cannot %s a database in a transaction: end it with COMMIT or ROLLBACK first", o.action)
+		return fmt.Errorf("cannot %s a database in a transaction: end it with COMMIT or ROLLBACK first", o.Action)
 	}
-	err = s.administer(ctx, func(c Client) error {
-		if o.action == "drop" {
+	err := s.administer(ctx, func(c Client) error {
+		if o.Action == "drop" {
 			return s.dropDatabase(ctx, c, o)
 		}
-		err := Control(ctx, c, "database", o.Args(o.action, o.name), nil)
+		err := Control(ctx, c, "database", o.Args(o.Action, o.Name), nil)
 		if o.From != "" && (errors.Is(err, driver.ErrOutcomeUnknown) || errors.Is(err, driver.ErrCancelled)) {
 			return fmt.Errorf("%w; the copy is complete if `rsqld database list` shows it, and otherwise absent", err)
 		}
 		return err
 	})
-	if err == nil && o.action == "create" && s.typed {
-		fmt.Fprintf(s.Stderr, "-- created: .use %s selects it\n", o.name)
+	if err == nil && o.Action == "create" && s.typed {
+		fmt.Fprintf(s.Stderr, "-- created: .use %s selects it\n", o.Name)
 	}
 	return err
 }
 
-// dropDatabase prints what will be deleted, and asks unless o.yes is set. The cluster refuses the drop if the name belongs to
+// dropDatabase prints what will be deleted, and asks unless o.Yes is set. The cluster refuses the drop if the name belongs to
 // another database by then.
-func (s *Shell) dropDatabase(ctx context.Context, c Client, o databaseOrder) error {
+func (s *Shell) dropDatabase(ctx context.Context, c Client, o Database) error {
 	switch {
-	case o.name == driver.DefaultDatabase:
+	case o.Name == driver.DefaultDatabase:
 		return errors.New("the database default cannot be dropped: drop its tables instead")
-	case !o.yes && s.Confirm == nil:
+	case !o.Yes && s.Confirm == nil:
 		return errors.New("a drop deletes the database and its users: confirm it with --yes")
 	}
-	users, err := boundUsers(ctx, c, o.name) // first, because only those who may drop a database may list users
+	users, err := boundUsers(ctx, c, o.Name) // first, because only those who may drop a database may list users
 	if denied, is := errors.AsType[*driver.Error](err); is && denied.Class == driver.ClassDenied {
 		renamed := *denied
 		renamed.Message = "access denied: to drop a database, a user needs the role admin and must not be bound"
@@ -109,7 +111,7 @@ func (s *Shell) dropDatabase(ctx context.Context, c Client, o databaseOrder) err
 	if err != nil {
 		return err
 	}
-	database, err := findDatabase(ctx, c, o.name)
+	database, err := findDatabase(ctx, c, o.Name)
 	if err != nil {
 		return err
 	}
@@ -117,16 +119,16 @@ func (s *Shell) dropDatabase(ctx context.Context, c Client, o databaseOrder) err
 	if len(users) > 0 {
 		with = fmt.Sprintf(", with its %s: %s", counted(len(users), "user"), SomeNames(users))
 	}
-	fmt.Fprintf(s.Stderr, "database %s holds %s: all of it will be deleted%s\n", o.name, byteSize(database.Bytes), with)
-	if !o.yes {
-		if err := s.requireYes(ctx, "drop database "+o.name); err != nil {
+	fmt.Fprintf(s.Stderr, "database %s holds %s: all of it will be deleted%s\n", o.Name, byteSize(database.Bytes), with)
+	if !o.Yes {
+		if err := s.requireYes(ctx, "drop database "+o.Name); err != nil {
 			return err
 		}
 	}
-	if err := control.New(c.Control).DropDatabase(ctx, o.name, control.DatabaseOptions{ID: database.ID}); err != nil {
+	if err := control.New(c.Control).DropDatabase(ctx, o.Name, control.DatabaseOptions{ID: database.ID}); err != nil {
 		return err
 	}
-	if o.name == s.database() {
+	if o.Name == s.database() {
 		fmt.Fprintln(s.Stderr, "-- this was the database of the shell: .use NAME selects another one")
 	}
 	return nil

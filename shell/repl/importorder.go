@@ -76,31 +76,9 @@ var importValues = map[string]string{
 
 // parseImport parses the arguments of .import. separator is the setting of .separator.
 func parseImport(args []string, separator string) (order importOrder, err error) {
-	var rest []string
-	for i := 0; i < len(args); i++ {
-		if !strings.HasPrefix(args[i], "-") || args[i] == userfile.StdinName {
-			rest = append(rest, args[i])
-			continue
-		}
-		flag, value, valued := strings.Cut("--"+strings.TrimLeft(args[i], "-"), "=")
-		if err := oneOf("option", flag, importFlags); err != nil {
-			return order, err
-		}
-		switch wanted := importValues[flag]; {
-		case wanted == "" && valued:
-			return order, fmt.Errorf("%s takes no value", flag)
-		case wanted != "" && !valued:
-			if i++; i == len(args) {
-				return order, fmt.Errorf("%s requires %s", flag, wanted)
-			}
-			value = args[i]
-		}
-		if !order.set(flag, value) {
-			return order, fmt.Errorf("%s %q is not %s", flag, value, importValues[flag])
-		}
-	}
+	rest, err := parseOptions(args, importFlags, importValues, order.set)
 	if len(rest) != 2 {
-		return order, fmt.Errorf("usage: .import %s", importUsage)
+		return order, cmp.Or(err, fmt.Errorf("usage: .import %s", importUsage))
 	}
 	order.path, order.Name, order.table = rest[0], rest[0], rest[1]
 	if order.path == userfile.StdinName {

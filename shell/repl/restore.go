@@ -19,24 +19,34 @@ import (
 
 func restoreCommands() []Command {
 	return []Command{{".restore", "[--yes] FILE",
-		"replace the whole database by a SQLite file; FILE may also be a dump, or compressed with gzip", 1, 2, dotRestore}}
+		"replace the whole database by a SQLite file; FILE may also be a dump, or compressed with gzip", 1, 3, dotRestore}}
 }
 
-// dotRestore prepares the file locally, asks the user, uploads the file and makes the cluster replace its database.
-func dotRestore(ctx context.Context, s *Shell, args []string) error {
-	source, yes, err := fileAndOption(restoreCommands()[0], "--yes", args)
-	if err != nil {
+func dotRestore(ctx context.Context, s *Shell, args []string) (err error) {
+	var o Restore
+	if o.Path, err = parseFile(restoreCommands()[0], args, map[string]*bool{"--yes": &o.Yes}); err != nil {
 		return err
 	}
-	if !yes && s.Confirm == nil {
+	return o.run(ctx, s)
+}
+
+// Restore is the Operation of .restore.
+type Restore struct {
+	Path string
+	Yes  bool
+}
+
+// run prepares the file locally, asks the user, uploads the file and makes the cluster replace its database.
+func (o Restore) run(ctx context.Context, s *Shell) error {
+	if !o.Yes && s.Confirm == nil {
 		return fmt.Errorf("a restore replaces the whole database %s: confirm it with --yes", s.database())
 	}
 	dir, err := os.MkdirTemp("", "rsqld-restore-")
 	if err != nil {
 		return fmt.Errorf("creating a directory for the prepared file: %w; TMPDIR selects its place", err)
 	}
-	r := &restore{shell: s, source: source, dir: dir}
-	return errors.Join(r.run(ctx, yes), os.RemoveAll(dir))
+	r := &restore{shell: s, source: o.Path, dir: dir}
+	return errors.Join(r.run(ctx, o.Yes), os.RemoveAll(dir))
 }
 
 // restore is a restore in progress.

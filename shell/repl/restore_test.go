@@ -131,6 +131,7 @@ func TestRestore(t *testing.T) {
 	for script, want := range map[string]string{
 		".restore " + path:             "confirm it with --yes",
 		".restore --yes":               "usage: .restore [--yes] FILE",
+		".restore --yes -- -x.sqlite":  "open -x.sqlite",
 		".restore --force " + path:     "unknown option \"--force\"",
 		".restore --yes " + os.Args[0]: "is no SQLite database",
 	} {

@@ -202,7 +202,11 @@ func failure(result error) error {
 // Script runs a script until its end, or until the first error unless KeepGoing is set. Errors contain name; it is
 // empty for a text given on the command line. The script may be compressed with gzip. Script returns nil or an *Exit.
 func (s *Shell) Script(ctx context.Context, name string, script io.Reader) error {
-	err := s.script(ctx, name, script)
+	return s.exitOf(s.script(ctx, name, script))
+}
+
+// exitOf converts an error of the shell into an *Exit.
+func (s *Shell) exitOf(err error) error {
 	var exit *Exit
 	switch {
 	case err == nil || errors.As(err, &exit):

@@ -193,7 +193,8 @@ func TestReadsRunOnce(t *testing.T) {
 				}
 				l.apply(e)
 			}
-			if sent, executed := counts.Reads.Sent.Load(), counts.Reads.Executed.Load(); sent != reads || executed != reads {
+			sent, executed := counts.Reads.Sent.Load(), counts.Reads.Executed.Load()
+			if sent != reads || executed != reads {
 				t.Errorf("after %q, %d reads count as %d, with %d executions", first, reads, sent, executed)
 			}
 			x.Kill(context.Canceled)

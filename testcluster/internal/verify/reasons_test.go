@@ -13,6 +13,8 @@ var reasons = []reason{
 	{"db/sqlite", "Planner Extended.Planner", "a previous SQLite is in another module"},
 	{"db/sqlite", "Stmt.WatchPages Conn.ForgetPages PageReads DirtyPages", "only this package sees the pages of a read"},
 	{"db/engine", "DescribeSettings SettingHelp", "the help of the commands cannot import db/internal"},
+	{"shell/repl", "Operation Shell.Perform Call Backup Dump Restore Database Top Rotation Token User",
+		"a subcommand fills the same options as its dot command"},
 	{"db/sqltext", "ParseHead Head", "the shell shares this parser with the node, and cannot import db/internal"},
 	{"transport", "Endpoint.Silence", "only the transport sees whether any packet of a member arrives"},
 	{"testcluster/machine", "DependOnSource", "the tests of all folders run the go command"},

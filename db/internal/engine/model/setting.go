@@ -14,35 +14,31 @@ import (
 
 // The names of the settings that other code mentions. settingtable.go describes all settings.
 const (
-	SettingForeignKeys         = "sql.foreign_keys"
-	SettingRecursiveTriggers   = "sql.recursive_triggers"
-	SettingLikeBlobs           = "sql.like_blobs"
-	SettingQuotedStrings       = "sql.quoted_strings"
-	SettingLongJobs            = "sql.long_jobs"
-	SettingMaxRows             = "sql.max_rows"
-	SettingMaxSteps            = "sql.max_steps"
-	SettingMaxBytes            = "sql.max_bytes"
-	SettingLightSteps          = "sql.light_steps"
-	SettingLightRows           = "sql.light_rows"
-	SettingLightBytes          = "sql.light_bytes"
-	SettingMaxValue            = "sql.max_value_bytes"
-	SettingMaxResult           = "sql.max_result_bytes"
-	SettingMaxStatement        = "sql.max_statement_bytes"
-	SettingMaxParameters       = "sql.max_parameters"
-	SettingTransactions        = "sql.transactions"
-	SettingTransactionTime     = "sql.transaction_time"
-	SettingReaderTimeout       = "sql.reader_timeout"
-	SettingTargetVoters        = "cluster.target_voters"
-	SettingLearnerRole         = "cluster.learner_role"
-	SettingReplaceAfter        = "cluster.replace_after"
-	SettingRemoveLearnersAfter = "cluster.remove_learners_after"
-	SettingLeaders             = "cluster.leaders"
-	SettingUpgrade             = "cluster.upgrade"
-	SettingVerifyInterval      = "cluster.verify_interval"
-	SettingRestoreKey          = "cluster.restore_key"
-	SettingKeepChanges         = "changes.keep"
-	SettingMaxDatabases        = "databases.max"
-	SettingDatabaseBytes       = "databases.max_bytes"
+	SettingForeignKeys       = "sql.foreign_keys"
+	SettingRecursiveTriggers = "sql.recursive_triggers"
+	SettingLongJobs          = "sql.long_jobs"
+	SettingMaxRows           = "sql.max_rows"
+	SettingMaxSteps          = "sql.max_steps"
+	SettingMaxBytes          = "sql.max_bytes"
+	SettingLightSteps        = "sql.light_steps"
+	SettingLightRows         = "sql.light_rows"
+	SettingLightBytes        = "sql.light_bytes"
+	SettingMaxValue          = "sql.max_value_bytes"
+	SettingMaxResult         = "sql.max_result_bytes"
+	SettingMaxStatement      = "sql.max_statement_bytes"
+	SettingMaxParameters     = "sql.max_parameters"
+	SettingTransactions      = "sql.transactions"
+	SettingTransactionTime   = "sql.transaction_time"
+	SettingReaderTimeout     = "sql.reader_timeout"
+	SettingTargetVoters      = "cluster.target_voters"
+	SettingLearnerRole       = "cluster.learner_role"
+	SettingReplaceAfter      = "cluster.replace_after"
+	SettingLeaders           = "cluster.leaders"
+	SettingUpgrade           = "cluster.upgrade"
+	SettingVerifyInterval    = "cluster.verify_interval"
+	SettingKeepChanges       = "changes.keep"
+	SettingMaxDatabases      = "databases.max"
+	SettingDatabaseBytes     = "databases.max_bytes"
 
 	// UpgradeManual is a value of SettingUpgrade.
 	UpgradeManual = "manual"
@@ -147,7 +143,14 @@ func WithDefaults(values map[string]string) map[string]string {
 // parse stores a value in the Settings of the table.
 func (t settingTable) parse(name, value string) error {
 	if row, ok := t.find(name); ok {
-		return row.value.parse(value)
+		if value == row.zero {
+			return nil
+		}
+		err := row.value.parse(value)
+		if _, is := row.value.(duration); is && err != nil && row.zero != "" {
+			return fmt.Errorf("%w, or %s", err, row.zero)
+		}
+		return err
 	}
 	if _, ok := DatabaseOfSetting(name); ok {
 		return errors.New("a new cluster has no settings of single databases: use `rsqld set` when it runs")

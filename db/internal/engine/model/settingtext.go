@@ -61,13 +61,13 @@ type SettingHelp struct {
 // DescribeSettings returns all settings in the order of the manual.
 func DescribeSettings() (all []SettingHelp) {
 	for _, row := range allSettings {
-		h := SettingHelp{row.name, row.initial, row.value.String(), row.help, false}
 		if row.isOptional {
-			h.Default, h.Values = "off", withWord("off", h.Values)
+			row.initial, row.zero = "off", "off"
 		}
-		all = append(all, h)
+		values := strings.TrimPrefix(row.zero+", "+row.value.String(), ", ")
+		all = append(all, SettingHelp{row.name, row.initial, values, row.help, false})
 		if row.perDatabase != 0 {
-			all = append(all, SettingHelp{row.name + ".NAME", row.name, h.Values, "the same for one database", true})
+			all = append(all, SettingHelp{row.name + ".NAME", row.name, values, "the same for one database", true})
 		}
 	}
 	return append(all, SettingHelp{OriginSetting("NAME"), "", "set by a restore",

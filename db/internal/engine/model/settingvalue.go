@@ -65,46 +65,24 @@ func (n number) parse(text string) (err error) {
 	return fmt.Errorf("%q is not a whole number from %d to %d", text, n.least, n.largest)
 }
 
-// byteSize is a number that users may write with a unit. zero is a word that stands for 0, or "".
-type byteSize struct {
-	field          *int64
-	least, largest int64
-	zero           string
-}
+// byteSize is a number that users may write with a unit.
+type byteSize struct{ number }
 
-func (b byteSize) String() string { return withWord(b.zero, number{nil, b.least, b.largest}.String()) }
-
-func (b byteSize) parse(text string) error {
-	if text == b.zero {
-		return nil
-	}
-	return number{b.field, b.least, b.largest}.parse(text)
-}
-
-// duration is a time of at least some length. zero is a word that stands for 0, or "".
 type duration struct {
 	field *time.Duration
 	least time.Duration
-	zero  string
 }
 
 func (d duration) String() string {
-	return withWord(d.zero, strings.Replace(d.least.String(), "m0s", "m", 1)+" or more")
+	return strings.Replace(d.least.String(), "m0s", "m", 1) + " or more"
 }
 
 func (d duration) parse(text string) (err error) {
-	*d.field, err = time.ParseDuration(text)
-	if text == d.zero || err == nil && *d.field >= d.least {
-		return nil
+	if *d.field, err = time.ParseDuration(text); err != nil || *d.field < d.least {
+		return fmt.Errorf("%q is not a duration of at least %v: write 90s, 10m or 1h30m", text, d.least)
 	}
-	err = fmt.Errorf("%q is not a duration of at least %v: write 90s, 10m or 1h30m", text, d.least)
-	if d.zero != "" {
-		return fmt.Errorf("%w, or %s", err, d.zero)
-	}
-	return err
+	return nil
 }
-
-func withWord(word, values string) string { return strings.TrimPrefix(word+", "+values, ", ") }
 
 // nodeNames is a list of nodes. It is stored without spaces around its commas.
 type nodeNames struct{ field *string }
@@ -112,9 +90,6 @@ type nodeNames struct{ field *string }
 func (nodeNames) String() string { return "names or ids" }
 
 func (n nodeNames) parse(text string) error {
-	if text == "" {
-		return nil
-	}
 	names := strings.Split(text, ",")
 	if len(names) > raft.MaxMembers {
 		return fmt.Errorf("%d names are too many: a cluster has at most %d members", len(names), raft.MaxMembers)

@@ -1,14 +1,17 @@
-// Package heal replaces the database of one node with a snapshot of another.
+// Package heal replaces a wrong copy of a database on one node with the copy of another node.
 //
-// A [Healer] notices that the database cannot follow the log or has diverged from the majority. It requests, receives
-// and sends snapshots. A [Quarantine] prevents the use of a wrong database in the meantime. Neither changes the term,
-// the vote or the log.
+// Suppose that a bad disk changes a row of the database default on node 3, and that an UPDATE then reads this row:
 //
-// A [Repairer] does the same for each named database alone, from the log or with a copy of another node's file.
+//  1. The UPDATE has another effect there, so the node's result chain differs. Its [Healer] notices that when it
+//     compares its [ChainSum] with the sums of the voters. A consistency check would find the row without any UPDATE.
+//  2. The Healer collects a [Ballot] from each voter, with a [Vote] for each database. [Decide] counts the votes, and
+//     its [Decision] is that a majority contradicts node 3.
+//  3. The [History] records an [Incident], and the [Quarantine] keeps clients from the database, also after a restart.
+//  4. The Healer requests a snapshot from another node. The term, the vote and the log stay as they are.
+//  5. The [Keeper] keeps the old file for the operator, and records where the new one comes from. The quarantine ends.
 //
-// [Decide] counts the votes on each database, from result chains or from a consistency check. A [Keeper] keeps each
-// file that a healing replaces, and the [History] records it. "Copies that differ" in db/internal/engine/DESIGN.md has
-// the argument.
+// For a named database, the [Repairer] takes the place of step 4, and replaces only that file. A database that cannot
+// follow the log needs no votes. "Copies that differ" in db/internal/engine/DESIGN.md has the argument.
 //
 // A [Judge] asks the voters about an error that one node or all nodes may have, to decide whether this node is damaged
 // or the entry fails. [Machine] and [Log] connect it with the replica.

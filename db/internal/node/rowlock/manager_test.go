@@ -53,7 +53,7 @@ func labelOfText(text string, row int) (label, string) {
 
 func (p *player) request(text string, row int) (mustWait bool) {
 	l, text := labelOfText(text, row)
-	return p.contest.enqueue(&p.Owner, l, text)
+	return p.contest.enqueue(&p.Owner, &l, text)
 }
 
 func (p *player) expect(text string, row int, waits bool) *player {

@@ -40,18 +40,15 @@ func (p *profile) needs(ordersIDs bool) (own mode, intent columns, ok bool) {
 	return p.mode, p.reused, len(p.mode.writes) > 0 || len(p.reused) > 0 || p.hasConflicted
 }
 
-// profiles contains the profiles of a database by the Text of their labels. The zero value is ready for use.
-type profiles struct{ byText map[uint64]*profile }
-
-// of returns the profile of a text with a label.
-func (ps *profiles) of(l label, text string) *profile {
-	p := ps.byText[l.Text]
+// profileOf returns the profile of a text with a label.
+func (m *Manager) profileOf(l label, text string) *profile {
+	p := m.profiles[l.Text]
 	if p == nil {
-		if ps.byText == nil || len(ps.byText) >= maxRemembered {
-			ps.byText = make(map[uint64]*profile)
+		if m.profiles == nil || len(m.profiles) >= maxRemembered {
+			m.profiles = make(map[uint64]*profile)
 		}
 		p = &profile{table: l.table, inserts: l.Inserts, mode: modeOf(text)}
-		ps.byText[l.Text] = p
+		m.profiles[l.Text] = p
 	}
 	return p
 }
@@ -80,6 +77,3 @@ func (y *history) add(next *profile) {
 		*y = append(*y, executed{profile: next})
 	}
 }
-
-// hasReused reports whether a later statement has conflicted with a text.
-func (y history) hasReused(p *profile) bool { return slices.Contains(y, executed{p, true}) }

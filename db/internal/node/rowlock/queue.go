@@ -162,7 +162,7 @@ func (m *Manager) checkLeases(o *Owner) time.Duration {
 func (k *lock) noteEnd(r *request) {
 	isAwaitedIntent := func(waiting *request) bool { return r.conflicts(waiting) && !r.own.conflicts(waiting.own) }
 	switch {
-	case r.owner.history.hasReused(r.profile):
+	case slices.Contains(r.owner.history, executed{profile: r.profile, isReused: true}):
 		k.needless = 0
 	case slices.ContainsFunc(k.queue, isAwaitedIntent):
 		k.needless++
