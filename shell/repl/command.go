@@ -90,7 +90,7 @@ func (s *Shell) runDot(ctx context.Context, name string, number int, line string
 	if err != nil {
 		return s.fail(Statement{Line: number}, name, err)
 	}
-	err = s.runCommand(ctx, func(ctx context.Context) error { return s.dispatch(ctx, line) })
+	err = s.runFlushed(ctx, func(ctx context.Context) error { return s.dispatch(ctx, line) })
 	if once != nil && s.once == once {
 		err = s.endOnce(err)
 	}

@@ -15,12 +15,12 @@ type Operation interface {
 func (s *Shell) Perform(ctx context.Context, o Operation) error {
 	s.keep, s.reading = false, new(reading)
 	defer func() { s.reading = nil }()
-	err := s.runCommand(ctx, func(ctx context.Context) error { return o.run(ctx, s) })
+	err := s.runFlushed(ctx, func(ctx context.Context) error { return o.run(ctx, s) })
 	return s.exitOf(s.fail(Statement{}, "", errors.Join(err, s.sink().flush())))
 }
 
-// runCommand calls the function of a command until it is interrupted.
-func (s *Shell) runCommand(ctx context.Context, run func(context.Context) error) error {
+// runFlushed calls the function of a command, which an interrupt ends, and flushes its output.
+func (s *Shell) runFlushed(ctx context.Context, run func(context.Context) error) error {
 	return s.interruptible(ctx, func(ctx context.Context) error {
 		err := run(ctx)
 		_ = s.sink().Flush() // the caller gets the same error from flush
