@@ -140,3 +140,30 @@ func TestCheckAnswered(t *testing.T) {
 		}
 	}
 }
+
+// A learner waits for a voter that starts late, whether it is alone behind a name or the first of a list.
+func TestLearnerNeverFounds(t *testing.T) {
+	const learner, voter = "192.0.2.1:4001", "192.0.2.2:4001"
+	for _, entries := range [][]string{{"app:4001"}, {learner, voter}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &service{
+				random: rand.New(rand.NewPCG(*seed, 0)), running: map[string]*applicant{}, members: map[string]bool{},
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+			defer cancel()
+			var running sync.WaitGroup
+			for _, self := range []string{learner, voter} {
+				s.mu.Lock()
+				s.ips = append(s.ips, netip.MustParseAddrPort(self).Addr())
+				s.mu.Unlock()
+				list := address.List{Entries: entries, Nodes: 1}
+				running.Go(func() { s.run(ctx, newApplicant(self, list, self == learner, census{network: s, send: s.send})) })
+				time.Sleep(20 * time.Second)
+			}
+			running.Wait()
+			if len(s.founders) != 1 || s.founders[0].learner || len(s.members) != 2 {
+				t.Errorf("%v: %d founders and %d members, or a learner as the founder", entries, len(s.founders), len(s.members))
+			}
+		})
+	}
+}

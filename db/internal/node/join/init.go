@@ -51,16 +51,27 @@ func (a *applicant) repeatInit(ctx context.Context, log *slog.Logger) {
 // maxLogged limits the different reasons that a waiting node logs and remembers.
 const maxLogged = 256
 
-// initFirst sends one request to the applicant with the lowest id at the first entry of the list. All nodes thus ask
-// the same one.
-func (a *applicant) initFirst(ctx context.Context) error {
-	replies := a.census.ask(ctx, a.list.Entries[0])
-	first := replies[0]
-	for _, r := range replies {
-		if r.err == nil && (first.err != nil || bytes.Compare(r.answer.Applicant, first.answer.Applicant) < 0) {
-			first = r
+// findFounder returns the applicant with the lowest id at the first entry of the list that has one which may create the
+// cluster. All nodes thus ask the same one.
+func (a *applicant) findFounder(ctx context.Context) (first reply) {
+	for _, entry := range a.list.Entries {
+		replies := a.census.ask(ctx, entry)
+		first = replies[0]
+		for _, r := range replies {
+			if r.err == nil && (first.err != nil || bytes.Compare(r.answer.Applicant, first.answer.Applicant) < 0) {
+				first = r
+			}
+		}
+		if a.list.Nodes == 0 || !bytes.HasPrefix(first.answer.GetApplicant(), []byte{learnerMark}) {
+			break
 		}
 	}
+	return first
+}
+
+// initFirst sends one request to the founder.
+func (a *applicant) initFirst(ctx context.Context) error {
+	first := a.findFounder(ctx)
 	if first.err != nil || first.isMember() {
 		return first.err
 	}
