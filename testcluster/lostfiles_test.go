@@ -3,6 +3,7 @@
 package testcluster_test
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -66,6 +67,44 @@ func TestDeletedDatabaseFiles(t *testing.T) {
 					if fmt.Sprint(rows) != "[[7]]" {
 						t.Errorf("%s has %v, %v", name, rows, err)
 					}
+				}
+			})
+		})
+	}
+}
+
+// An emptied write-ahead log never reaches its database. Another node or the Raft log supplies its rows.
+func TestEmptiedWriteAheadLog(t *testing.T) {
+	t.Parallel()
+	const shop = "db/databases/*/*/*"
+	for name, loss := range map[string]struct {
+		database, dir string
+		nodes         int
+		restarts      bool
+	}{
+		"default": {"default", "db/*", 3, false}, "default before a stop": {"default", "db/*", 1, true},
+		"named": {"shop", shop, 1, false}, "named before a stop": {"shop", shop, 1, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, whole.Options{Nodes: loss.nodes}, func(t *testing.T, c *whole.Cluster) {
+				n := c.Leader()
+				if loss.dir == shop {
+					harness.Must(t, c.Admin().Control("database", "create", "shop"))
+				}
+				config := driver.Config{Database: loss.database, Level: driver.LevelLocal, NoDiscovery: true}
+				client := c.ClientWith(config, n.Number())
+				harness.Must(t, client.Exec("create table t as select printf('%.50000c', 'x') a"))
+				harness.Must(t, client.Exec("insert into t values('y')"))
+				logs, err := filepath.Glob(filepath.Join(n.Dir(), loss.dir, "main.sqlite-wal"))
+				harness.Must(t, errors.Join(err, os.Truncate(logs[0], 0), os.Truncate(logs[0], 1<<20)))
+				if loss.restarts {
+					n.Stop()
+					n.Start()
+				}
+				time.Sleep(10 * time.Second)
+				rows, err := c.ClientWith(config, n.Number()).Query("select sum(length(a)) from t")
+				if fmt.Sprint(rows) != "[[50001]]" {
+					t.Errorf("got %v, %v", rows, err)
 				}
 			})
 		})

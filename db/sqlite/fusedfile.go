@@ -24,7 +24,7 @@ type fusedFile struct {
 }
 
 // fuseFile replaces the methods of a file that was just opened, and returns the result of xOpen.
-func (v *vfs) fuseFile(tls *libc.TLS, name, file uintptr) int32 {
+func (v *vfs) fuseFile(tls *libc.TLS, name, file uintptr, flags int32) int32 {
 	f := &fusedFile{path: filepath.Join(v.dir, filepath.Base(goString(name))), fuse: v.fuse}
 	m := f.install(tls, file)
 	if m == nil {
@@ -32,7 +32,11 @@ func (v *vfs) fuseFile(tls *libc.TLS, name, file uintptr) int32 {
 	}
 	m.FxWrite = keepMethod(&f.layer, transferMethod(f.write))
 	m.FxTruncate = keepMethod(&f.layer, truncateMethod(f.truncate))
-	m.FxSync = keepMethod(&f.layer, syncMethod(f.sync))
+	sync := f.sync
+	if flags&lib.SQLITE_OPEN_WAL != 0 {
+		sync = f.syncLog
+	}
+	m.FxSync = keepMethod(&f.layer, sync)
 	return lib.SQLITE_OK
 }
 

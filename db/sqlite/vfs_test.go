@@ -1,6 +1,8 @@
 package sqlite
 
 import (
+	"errors"
+	"os"
 	"testing"
 	"time"
 )
@@ -69,5 +71,20 @@ func TestCurrentDays(t *testing.T) {
 	c.vfs.currentDays(c.tls, 0, c.mem+slotA)
 	if got := *at[float64](c.mem + slotA); got != 2451545 {
 		t.Errorf("got Julian day %v, want 2451545", got)
+	}
+}
+
+// A reader with a writable descriptor changes the file neither with a statement nor as the last connection.
+func TestLockingReaderWritesNothing(t *testing.T) {
+	path := tempFile(t)
+	writer := mustOpen(t, path, WriterOptions(NewClock()))
+	mustExec(t, writer, "create table t(a)")
+	reader := mustOpen(t, path, Options{ReadOnly: true, LocksOut: true})
+	wantCode(t, "an insert", run(reader, "insert into t values(1)"), CodeReadOnly)
+	if err := errors.Join(writer.Close(), reader.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if file, err := os.Stat(path); err != nil || file.Size() != PageSize {
+		t.Errorf("a checkpoint has run: %+v, %v", file, err)
 	}
 }

@@ -28,11 +28,8 @@ type shmMapMethod = func(tls *libc.TLS, file uintptr, region, size, extend int32
 // Such a page need not be in the file: a checkpoint skips those that have a later frame, or that are beyond the later
 // end of the database. SQLite can reuse the log meanwhile only if the transaction reads nothing from it.
 func (c *Conn) eachLoggedPage(use func(number uint32, isMoved bool) error) error {
-	if rc := c.lib.FileControl(c.tls, c.db, 0, lib.SQLITE_FCNTL_JOURNAL_POINTER, c.mem+slotA); rc != lib.SQLITE_OK {
-		return c.failure(rc)
-	}
-	if at[lib.Tsqlite3_file](*at[uintptr](c.mem + slotA)).FpMethods == 0 {
-		return errors.New("it has no write-ahead log")
+	if _, err := c.logFile(); err != nil {
+		return err
 	}
 	const headerFrames = indexHeaderBytes / 4
 	region, err := c.indexRegion(0)
@@ -53,6 +50,18 @@ func (c *Conn) eachLoggedPage(use func(number uint32, isMoved bool) error) error
 		}
 	}
 	return nil
+}
+
+// logFile returns the sqlite3_file of the write-ahead log.
+func (c *Conn) logFile() (uintptr, error) {
+	if rc := c.lib.FileControl(c.tls, c.db, 0, lib.SQLITE_FCNTL_JOURNAL_POINTER, c.mem+slotA); rc != lib.SQLITE_OK {
+		return 0, c.failure(rc)
+	}
+	file := *at[uintptr](c.mem + slotA)
+	if at[lib.Tsqlite3_file](file).FpMethods == 0 {
+		return 0, errors.New("it has no write-ahead log")
+	}
+	return file, nil
 }
 
 // databaseFile returns the sqlite3_file of the main database.

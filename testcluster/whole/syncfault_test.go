@@ -188,3 +188,27 @@ func (s *supervisor) excuse(err error) {
 	}
 	s.hasStopped = s.hasStopped || err != nil
 }
+
+// Only a sync shows that the disk has lost pages of SQLite's log. It follows a write, and an idle node makes none.
+func TestWriteAheadLogIsSynced(t *testing.T) {
+	t.Parallel()
+	Start(t, Options{Nodes: 1}, func(c *Cluster) {
+		n := c.Node(1)
+		time.Sleep(time.Minute)
+		left := n.syncFault.left.Load()
+		time.Sleep(time.Minute)
+		if syncs := left - n.syncFault.left.Load(); syncs != 0 {
+			c.Errorf("an idle node has made %d syncs", syncs)
+		}
+		n.Exec("create table t(x)")
+		time.Sleep(time.Second)
+		n.syncFault.left.Store(1)
+		time.Sleep(10 * time.Second)
+		if err := n.db.Err(); !strings.Contains(fmt.Sprint(err), "main.sqlite-wal") {
+			c.Errorf("the node reports %v", err)
+		}
+		n.Kill()
+		n.Start()
+		n.Exec("select * from t")
+	})
+}

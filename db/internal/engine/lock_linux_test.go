@@ -39,15 +39,28 @@ func TestFileStaysLocked(t *testing.T) {
 			event(t, s, l)
 			l.script("create table later(a)")
 			l.mustSet(s)
-
-			file, err := os.Open(s.root.file())
-			noError(t, err)
-			defer file.Close()
-			lock := unix.Flock_t{Type: unix.F_WRLCK}
-			noError(t, unix.FcntlFlock(file.Fd(), unix.F_OFD_GETLK, &lock)) // also sees the locks of this process
-			if lock.Type == unix.F_UNLCK {
-				t.Error("SQLite's lock was released")
-			}
+			wantLocked(t, s.root)
 		})
+	}
+}
+
+func TestReadLocksFile(t *testing.T) {
+	t.Parallel()
+	s, _, a, _ := twoDatabases(t, Config{})
+	e := engineOf(t, s, a)
+	s.open.closeIfIdle(e)
+	rowsOf(t, e, "select * from t")
+	wantLocked(t, e)
+}
+
+func wantLocked(t *testing.T, e *Engine) {
+	t.Helper()
+	file, err := os.Open(e.file())
+	noError(t, err)
+	defer file.Close()
+	lock := unix.Flock_t{Type: unix.F_RDLCK}
+	noError(t, unix.FcntlFlock(file.Fd(), unix.F_OFD_GETLK, &lock)) // also sees the locks of this process
+	if lock.Type != unix.F_WRLCK {
+		t.Error("SQLite has no exclusive lock")
 	}
 }

@@ -15,7 +15,7 @@ import (
 // closedPerRound is the number of closed databases whose files one call of CheckFiles looks for.
 const closedPerRound = 32
 
-// CheckFiles looks for files that were deleted, moved or replaced. No use of an open file shows that, and its content
+// CheckFiles looks for files that were deleted, replaced or emptied. No use of an open file shows that, and its content
 // is gone when it is closed. What the node still has is written again. Otherwise a named database gets an outage, and
 // the loss of default quarantines the node. round counts the calls: closed databases take turns.
 func (s *Set) CheckFiles(ctx context.Context, round int) error {
@@ -87,10 +87,16 @@ func (e *Engine) checkOpenFiles(missing error) error {
 		return missing
 	}
 	isLost, isLogLost := h.Writer().LostFiles()
+	isEmptied, err := h.Writer().Conn.IsLogEmptied()
 	h.Unlock()
 	switch {
 	case isLost:
 		return model.Damagef("%s was deleted, moved or replaced while it was in use", e.file())
+	case err != nil:
+		return err
+	case isEmptied:
+		return model.Damagef("%s-wal was emptied while it was in use: "+
+			"if no other node has a copy, restart this one, which executes its log again", e.file())
 	case isLogLost:
 		return e.saveLog()
 	case model.Damaged(missing):

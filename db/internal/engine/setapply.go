@@ -65,6 +65,7 @@ func (s *Set) Apply(entries []raft.Entry) (results []raft.Result, err error) {
 	}
 	decoded, stop := s.root.decode(&s.applier.decoder, entries)
 	defer s.applier.decoder.Release()
+	defer model.Notify(s.advanced)
 	if s.position == nil {
 		end := slices.IndexFunc(decoded, changesCatalog)
 		if end < 0 {
@@ -91,7 +92,6 @@ func (s *Set) Apply(entries []raft.Entry) (results []raft.Result, err error) {
 	if err := model.CheckIndex(decoded[0].ID, s.position.Base.Applied.Index+1); err != nil {
 		return nil, err
 	}
-	defer model.Notify(s.advanced)
 	if end := slices.IndexFunc(decoded, isAlone); end >= 0 {
 		decoded = decoded[:max(end, 1)]
 	}

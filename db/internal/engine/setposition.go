@@ -11,7 +11,8 @@ import (
 	"github.com/rsqld/rsqld/raft"
 )
 
-// syncInterval is the time after an entry at which a Set makes it durable. It bounds the replay after a crash.
+// syncInterval is the time after an entry at which a Set makes it durable. It bounds the replay after a crash, and
+// the time in which SQLite can read back pages that the disk has lost, because only a sync reports that loss.
 const syncInterval = 10 * time.Second
 
 // ErrReplaying reports that a database is ahead of the node, which has not applied its log again after a crash.
@@ -122,16 +123,23 @@ func (s *Set) storePosition(l *files.SetPosition) error {
 		if e == nil || chain.Index <= s.durable.Applied.Index {
 			continue
 		}
-		// All commits are in the write-ahead log or were synced by a checkpoint, which SQLite runs before it removes
-		// the log.
-		if err := files.SyncFile(s.root.config.Files, e.file()+"-wal"); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := e.syncLog(); err != nil {
 			return err
 		}
 	}
 	return s.files().WritePosition(s.root.config.Files, l)
 }
 
-// keepDurable syncs the position syncInterval after it has advanced, until the Set is closed.
+// syncLog makes all commits durable. They are in the write-ahead log or were synced by a checkpoint, which SQLite runs
+// before it removes the log.
+func (e *Engine) syncLog() error {
+	if err := files.SyncFile(e.config.Files, e.file()+"-wal"); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// keepDurable syncs the databases syncInterval after an entry, until the Set is closed.
 func (s *Set) keepDurable() {
 	for {
 		select {
@@ -144,7 +152,11 @@ func (s *Set) keepDurable() {
 		case <-s.stop:
 			return
 		}
-		if _, _, err := s.sync(); err != nil {
+		_, isStored, err := s.sync()
+		if !isStored && err == nil {
+			err = s.root.syncLog()
+		}
+		if err != nil {
 			s.root.log.Warn("after a crash this node would apply more entries again", "err", err)
 		}
 	}

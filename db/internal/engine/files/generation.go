@@ -58,6 +58,7 @@ func (g Generation) Open(o sqlite.Options) (*sqlite.Conn, error) {
 	if g.Fuse != nil {
 		o.Fuse = g.Fuse
 	}
+	o.LocksOut = o.ReadOnly
 	return sqlite.Open(g.File(), model.Options(g.Version, o))
 }
 

@@ -15,5 +15,5 @@ func DiskSpace(dir string) (free, size int64, err error) {
 	if err := unix.Statfs(dir, &stat); err != nil {
 		return 0, 0, fmt.Errorf("reading the free space of %s: %w", dir, err)
 	}
-	return int64(stat.Bavail) * int64(stat.Bsize), int64(stat.Blocks) * int64(stat.Bsize), nil
+	return int64(stat.Bavail) * blockBytes(&stat), int64(stat.Blocks) * blockBytes(&stat), nil
 }

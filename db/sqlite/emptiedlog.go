@@ -1,0 +1,46 @@
+package sqlite
+
+import (
+	"encoding/binary"
+	"sync/atomic"
+
+	"modernc.org/libc"
+	lib "modernc.org/sqlite/lib"
+)
+
+// SQLite verifies its write-ahead log only when it opens it. If another program empties the file, later frames leave a
+// hole before them, and a checkpoint would copy its zeros into the database. The missing header shows that.
+
+// logMagic begins the header. Its lowest bit varies (https://sqlite.org/fileformat2.html#wal_file_format).
+const logMagic = 0x377f0682
+
+// lacksHeader reports whether a write-ahead log has no header. A failed read proves nothing.
+func lacksHeader(tls *libc.TLS, m *lib.Tsqlite3_io_methods, file uintptr) bool {
+	var magic [4]byte
+	return readFile(tls, m, file, magic[:], 0, PageSize) == nil && binary.BigEndian.Uint32(magic[:])&^1 != logMagic
+}
+
+// syncLog is xSync of a write-ahead log. It precedes each checkpoint, also that of the last Close, and its error
+// prevents it.
+func (f *fusedFile) syncLog(tls *libc.TLS, file uintptr, flags int32) int32 {
+	rc := f.sync(tls, file, flags)
+	if rc == lib.SQLITE_OK && lacksHeader(tls, f.base, file) {
+		return lib.SQLITE_IOERR_SHORT_READ
+	}
+	return rc
+}
+
+// IsLogEmptied reports whether the write-ahead log has lost commits that no checkpoint has moved to the database. No
+// other connection may write meanwhile.
+func (c *Conn) IsLogEmptied() (bool, error) {
+	log, err := c.logFile()
+	if err != nil {
+		return false, err
+	}
+	index, err := c.indexRegion(0)
+	if err != nil {
+		return false, err
+	}
+	isNeeded := atomic.LoadUint32(at[uint32](index+movedOffset)) < atomic.LoadUint32(at[uint32](index+lastFrameOffset))
+	return isNeeded && lacksHeader(c.tls, methodsOf(log), log), nil
+}
