@@ -144,6 +144,7 @@ func (c *Choice) compare(other *Choice) int {
 		cmp.Compare(c.Epoch.Number, other.Epoch.Number),
 		c.Last.Compare(other.Last),
 		truth(c.rowsError() == nil, other.rowsError() == nil),
+		truth(!c.LacksLog, !other.LacksLog),
 		truth(c.HasKey, other.HasKey),
 		truth(c.Part() == "voter", other.Part() == "voter"),
 		c.Applied.Compare(other.Applied),

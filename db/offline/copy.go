@@ -38,6 +38,8 @@ type Copy struct {
 	Reached raft.EntryID
 	// EndUnknown is set if the node may have had entries after Reached.
 	EndUnknown bool
+	// LacksLog is set if the copy has usable databases and no log. A recovery begins one after Applied.
+	LacksLog bool
 	// Quarantined is the reason why the node is quarantined, or nil.
 	Quarantined error
 	// Begun is set if a recovery of this copy has begun and is not complete. The next start or Recover completes it.
@@ -119,6 +121,10 @@ func survey(d *datadir.Dir, self datadir.Node, files wal.Files) (c Copy, err err
 	c.Applied, c.Newest = c.base.Applied, newer(c.base.Applied, c.Newest)
 	c.Configuration = raft.ConfigurationAt{Index: c.base.ConfigurationIndex, Configuration: c.base.Configuration}
 	i, err := wal.Inspect(files, d.File("wal"))
+	if errors.Is(err, wal.ErrNoLog) && c.BadRows == nil && c.joined() {
+		c.withoutLog()
+		return c, nil
+	}
 	if err != nil {
 		c.Unusable, c.EndUnknown, c.Reached = fmt.Errorf("its log cannot be read: %w", err), true, c.Newest
 		return c, nil
@@ -160,6 +166,15 @@ func (c *Copy) readDatabase(d *datadir.Dir) (err error) {
 		c.files = filesOf(set)
 	}
 	return err
+}
+
+// withoutLog sets the fields that depend on the log if there is none. The votes in it do not matter in a new epoch.
+func (c *Copy) withoutLog() {
+	c.Base, c.Last, c.Reached, c.EndUnknown = c.Applied, c.Applied, c.Newest, true
+	c.LacksLog = c.Newest == c.Applied
+	if !c.LacksLog {
+		c.Unusable = unevenError(c.Applied, c.Newest)
+	}
 }
 
 // readLog sets the fields that depend on the log, with the rules of a start: a log that does not continue the database

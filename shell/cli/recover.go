@@ -129,6 +129,8 @@ func comparison(c *offline.Choice, copies []offline.Copy) string {
 		case other.Node == c.Node:
 		case other.Epoch.Number < c.Epoch.Number:
 			fmt.Fprintf(&b, "%s has epoch %v, which precedes the recovery with epoch %v\n", other.Dir, other.Epoch, c.Epoch)
+		case other.LacksLog:
+			fmt.Fprintf(&b, "%s may have had more entries: it has no log\n", other.Dir)
 		case other.EndUnknown:
 			fmt.Fprintf(&b, "%s may have had more entries: %v\n", other.Dir, other.Unusable)
 		case other.Unusable != nil:
@@ -156,6 +158,9 @@ func recoveryAdvice(c *offline.Choice, copies []offline.Copy) string {
 	switch {
 	case c.Begun:
 		fmt.Fprintln(&b, "a recovery of it is incomplete: this command or the next start completes it")
+	case c.LacksLog:
+		fmt.Fprintf(&b, "it has no log, so writes after entry %d are lost: those that it had not executed,\n"+
+			"and after a power failure those of the last seconds\n", c.Applied.Index)
 	case aloneAlready(c):
 		fmt.Fprintln(&b, "it is the only voter, so it needs no recovery: start it; nothing is changed")
 	case v.Able:
