@@ -53,7 +53,8 @@ func archiveCommand() command {
 			flags.StringVar(&o.epoch, "epoch", "", "use the history of this `EPOCH`, as archive list shows it (default: the one that contains the moment)")
 			flags.Uint64Var(&o.from, "accept-gaps-before", 0, "verify accepts known gaps before the entry with this `INDEX`")
 			flags.StringVarP(&o.output, "output", "o", "", "write a plain SQLite file to `FILE`")
-			flags.StringVar(&o.data, "data", "", "create a new cluster in the data directory `DIR`, which is missing or empty. Without --data and -o, the running cluster at --addr is restored")
+			flags.StringVar(&o.data, "data", "", "create a new cluster in the data directory `DIR`, which is missing or empty. Without --data and -o, the running cluster at --addr is restored. "+
+				"snapshot connects to the voter with this directory")
 			flags.StringVar(&o.work, "work", "", "`DIR` for temporary files; an interrupted restore with the same one continues (default: in --data, or in the system's temporary directory)")
 			flags.BoolVar(&o.yes, "yes", false, "do not ask before a running cluster is restored")
 			flags.BoolVar(&o.keepTokens, "keep-tokens", false, "with --data: restore the users, and "+keepTokensUsage)
@@ -66,7 +67,8 @@ func archiveCommand() command {
 			t.flags(flags)
 			flags.Var((*nonEmpty)(&t.database), "database", "restore the database `NAME` "+
 				"(default: that of a database-scoped user, else default; all of them with --data)")
-			usedBy(flags, "restore", "time", "index", "output", "data", "keep-tokens", "database")
+			usedBy(flags, "restore", "time", "index", "output", "keep-tokens", "database")
+			usedBy(flags, "restore,snapshot", "data")
 			onlyWith(flags, "restore", "into", "allow-suspect")
 			usedBy(flags, "verify", "accept-gaps-before")
 			usedBy(flags, "verify,restore", "work")
@@ -91,6 +93,7 @@ func archiveCommand() command {
 
 func (e *Environment) archive(ctx context.Context, t target, o *restoreOptions, args []string) error {
 	if len(args) > 0 && args[0] == "snapshot" {
+		t.data = o.data
 		return e.archiveSnapshot(ctx, t, args[1:])
 	}
 	if len(args) > 0 && args[0] == "key" {

@@ -51,7 +51,7 @@ func (s *selection) selectTarget(flags *pflag.FlagSet, lookup func(string) (stri
 		delete(variables, "token")
 	}
 	// RSQLD_DATA belongs to a node. It is the destination of an archive only while that node does not exist.
-	restores, newData := flags.Name() == "archive", variables["data"]
+	restores, newData := flags.Name() == "archive" && flags.Arg(0) != "snapshot", variables["data"]
 	if !restores || line.has("addr") || line.hasUser() || hasValue(flags, "output", "into") || hasNode(newData) {
 		newData = ""
 	}

@@ -16,7 +16,7 @@ const advice = new Map([
   ["RESPONSE_TOO_LARGE", "the statement was executed, and only its rows are missing: do not retry it"],
   ["STALE", "this node has not applied all that the page has seen; try again, or read older data at level local"],
   ["SQLITE_TOOBIG", "split the statement into smaller ones"],
-  ["SQLITE_FULL", "nothing was executed; free space on the disks, or delete rows: DELETE and DROP still work"],
+  ["SQLITE_FULL", "nothing was executed; free space on the disks, or delete rows while their reserve lasts"],
   ["SQLITE_INTERRUPT", "the statement was cancelled and changed nothing"],
   ["SHUTTING_DOWN", "the node cannot serve this request now; try again later or on another node"],
 ]);

@@ -1,6 +1,7 @@
 package process
 
 import (
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -16,6 +17,7 @@ func TestArchiveInto(t *testing.T) {
 	o.at(p, "set", "sql.foreign_keys.shop=off", "sql.recursive_triggers.shop=on")
 	o.at(p, "sql", "-c", "create table t(x); insert into t values (zeroblob(2000000))")
 	o.at(p, "sql", "--database", "shop", "-c", "create table t(x); insert into t values ('early')")
+	o.run(0, []string{"archive", "snapshot", "--data", filepath.Dir(AdminOf(p))}, "archived a snapshot")
 	index := regexp.MustCompile(`entry (\d+)`).FindStringSubmatch(o.at(p, "archive", "snapshot"))[1]
 	o.at(p, "sql", "--database", "shop", "-c", "insert into t values ('late')")
 	into := func(name string, args ...string) []string {

@@ -139,8 +139,12 @@ func (m *Monitor) FullError(why string) *fault.Error {
 // refusal returns the error of a request that was not executed because too few voters have disk space. The session
 // repeats the request for a moment, because another voter may become the leader, or deleted rows may leave some space.
 func (m *Monitor) refusal(why string) *fault.Error {
+	remedy := "delete rows, drop tables, or free space on the disks"
+	if !m.haveSpace(demand{reserve: true}) {
+		remedy = "even deleting needs some space, so free space on the disks"
+	}
 	return &fault.Error{Class: sqlpb.Class_CLASS_DISK_FULL, Retry: sqlpb.Retry_RETRY_SAME, Code: fault.CodeFull, Extended: fault.CodeFull, Unchanged: true,
-		Message: fault.FullText + why + "; delete rows, drop tables, or free space on the disks"}
+		Message: fault.FullText + why + "; " + remedy}
 }
 
 // Starved reports whether there is no leader because the disks of voters are full, so that they cannot apply entries. It
