@@ -37,12 +37,15 @@ ENTRIES       ?= 100000
 
 # From SEED on, simulate SEEDS (300) Raft clusters and a tenth as many of whole nodes, with a minute of
 # faults each, and ARCHIVE_SEEDS (1,000) archives
-sim: $(call parts,sim-nodes sim-leaders sim-archive)
+sim: $(call parts,sim-nodes sim-disks sim-leaders sim-archive)
 	@$(TEST) -v -timeout 0 -run '^TestSim$$' ./testcluster/sim -seed $(SEED) -seeds $(SEEDS) -seconds 60
 
 sim-nodes:
 	@$(TEST) -v $(CHECKED) -timeout 0 -run '^TestWhole$$' ./testcluster/whole \
 		-seed $(SEED) -seeds $$(($(SEEDS) / 10)) -seconds 60
+
+sim-disks:
+	@$(TEST) -timeout 0 -run '^TestAllDisksReturn$$' ./testcluster/whole -seed $(SEED) -seeds $$(($(SEEDS) / 10))
 
 sim-leaders:
 	@$(TEST) -tags soak -timeout 0 -run '^TestPreferredLeader' ./testcluster/whole -seed $(SEED) -seconds 60

@@ -100,6 +100,8 @@ type Node struct {
 
 	// retention contains the present sizes of the log. It is nil until all parts are ready.
 	retention atomic.Pointer[disk.LogSizes]
+	// execution is the execution version after the last batch. Only the applier uses it.
+	execution uint32
 
 	archive atomic.Pointer[archive.Uploader] // nil without an archive
 	fitness sync.Mutex                       // guards unfit

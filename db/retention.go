@@ -42,3 +42,19 @@ func (n *Node) sizeLog(ctx context.Context) {
 		}
 	}
 }
+
+// expireAfterDowngrade ends the retention of the log when the execution version has decreased. A node of the earlier
+// release cannot execute the entries before, so it must get a snapshot, also from a leader of that release.
+func (n *Node) expireAfterDowngrade() {
+	before := n.execution
+	n.execution = n.engine.Execution()
+	if n.execution >= before {
+		return
+	}
+	last, err := n.wal.Rotate()
+	if err != nil {
+		n.log.Warn("nodes of the earlier release cannot join before the log is compacted", "err", err)
+		return
+	}
+	n.replica.Expire(last)
+}

@@ -4,9 +4,12 @@ import "fmt"
 
 // follow accepts the sender of an Append or Heartbeat of the current term as its leader.
 func (n *Node) follow(e Envelope) error {
+	if e.From == n.rival {
+		return errRival
+	}
 	if n.role == Leader && n.onlyVoter() && !n.configuration().Member(e.From) {
 		// Different configurations elected both leaders, because the disk of this node returned to an older state.
-		n.ambiguous = true
+		n.diverge(e.From)
 	} else if n.role == Leader || n.leader != 0 && n.leader != e.From {
 		return fmt.Errorf("%w: %d claims to lead term %d, as does %d", ErrMalformed, e.From, e.Term, n.leader)
 	}
@@ -27,13 +30,17 @@ func (n *Node) onAppend(m Append) error {
 	// another leader (CCF#6016).
 	match := m.Prev.Index + Index(len(m.Entries))
 	prev, entries := n.skipCommitted(m.Prev, m.Entries)
-	if n.ambiguous || prev.Index <= n.log.commit && n.log.conflicts(prev) {
-		return n.diverge(m)
+	if err := n.compareHistory(m.From, prev); err != nil {
+		return err
 	}
+	if n.diverged {
+		return n.requestSnapshot(m)
+	}
+	last := n.lastOfTerm()
 	if prev.Index > n.log.commit && !n.log.holds(prev) {
 		n.send(AppendAck{
 			Envelope: n.to(m.From), Rejected: true,
-			Prev: m.Prev.Index, Hint: n.hint(m.Prev), Round: m.Round,
+			Prev: m.Prev.Index, Hint: n.hint(m.Prev), Round: m.Round, Last: last,
 		})
 		return nil
 	}
@@ -42,7 +49,7 @@ func (n *Node) onAppend(m Append) error {
 	}
 	n.commitTo(min(m.Commit, match))
 	n.reportedExpecting = n.expecting
-	n.promise(AppendAck{Envelope: n.to(m.From), Match: match, Round: m.Round, Expecting: n.expecting})
+	n.promise(AppendAck{Envelope: n.to(m.From), Match: match, Round: m.Round, Expecting: n.expecting, Last: last})
 	return nil
 }
 
@@ -104,17 +111,29 @@ func (n *Node) hint(rejected EntryID) EntryID {
 // onHeartbeat processes a heartbeat. It commits entries up to those that this node has acknowledged to the leader: only
 // for these it is known that both logs are equal.
 func (n *Node) onHeartbeat(m Heartbeat) error {
+	if m.Commit.Term == m.Term {
+		n.rival = 0 // a majority has chosen a history
+	}
 	if err := n.follow(m.Envelope); err != nil {
 		return err
 	}
 	n.adoptTimeout(m.ElectionTicks)
-	if !m.Silent {
-		n.send(HeartbeatAck{Envelope: n.to(m.From), Round: m.Round})
-	}
 	if n.known.Compare(m.Commit) < 0 {
 		n.known = m.Commit
 	}
-	if !n.ambiguous && n.retains(m.From, m.Match) {
+	if err := n.compareHistory(m.From, m.Commit); err != nil {
+		return err
+	}
+	// A heartbeat that arrives after the snapshot names an entry before the base.
+	if m.Foreign > n.log.base.Index {
+		n.diverge(m.From)
+	}
+	if n.diverged {
+		n.send(HeartbeatAck{Envelope: n.to(m.From), Round: m.Round, Last: n.log.last.Index, Diverged: true})
+	} else if !m.Silent {
+		n.send(HeartbeatAck{Envelope: n.to(m.From), Round: m.Round, Last: n.lastOfTerm()})
+	}
+	if !n.diverged && n.retains(m.From, m.Match) {
 		n.commitTo(min(m.Commit.Index, m.Match.Index))
 	}
 	return nil

@@ -183,6 +183,9 @@ func (n *Node) sendRemoved(id ID) {
 // onRemoved handles the notice that this node was removed. Only a newer committed configuration overrides it: an
 // uncommitted one may come from a leader that failed, and a new node may not have received any.
 func (n *Node) onRemoved(m Removed) error {
+	if !n.believesRemoval(m.From) {
+		return fmt.Errorf("%w: %d, which is no voter, reports the removal of this node", ErrIgnored, m.From)
+	}
 	committed := n.configurations.activeAt(n.log.commit).Index
 	if m.Index <= max(committed, n.removedAt) {
 		return fmt.Errorf("%w: removed by the configuration of %d, committed is that of %d", ErrStale, m.Index, committed)
@@ -193,6 +196,20 @@ func (n *Node) onRemoved(m Removed) error {
 		n.becomeFollower(n.hard.Term, 0, "removed")
 	}
 	return nil
+}
+
+// believesRemoval reports whether a node may tell this one that it was removed. A removed node soon hears no leader,
+// and by then its learners and nodes that it does not know may be the voters. Only a node that leads alone from an old
+// disk never loses its leader.
+func (n *Node) believesRemoval(from ID) bool {
+	switch c := n.configuration(); {
+	case from == n.leader || contains(n.voters, from):
+		return true
+	case contains(n.configurations.activeAt(n.log.commit).Configuration.Removed, from):
+		return false
+	default:
+		return !n.sticky() || n.onlyVoter() && !c.Member(from)
+	}
 }
 
 // maxSlowRounds is the number of consecutive slow rounds after which the node emits LearnerLags.

@@ -307,3 +307,21 @@ func TestRemovedNodeIsIgnored(t *testing.T) {
 		t.Errorf("a huge term of a member: %v", err)
 	}
 }
+
+func TestWhoMayReportRemoval(t *testing.T) {
+	const voter, learner, removed, unknown = 3, 4, 5, 6
+	c := Configuration{Voters: []ID{1, 2, voter}, Learners: []ID{learner}, Removed: []ID{removed}}
+	for silence, believed := range map[int][]ID{0: {voter}, 10: {voter, learner, unknown}} {
+		for from := ID(voter); from <= unknown; from++ {
+			_, m := solo(t, c, HardState{Term: 2}, 2)
+			step(t, m, beatOf(2, 2, EntryID{2, 2}))
+			for range silence {
+				m.node.Tick()
+			}
+			err := m.node.Step(Removed{Envelope: Envelope{from, 1, 2}, Index: 9})
+			if (m.node.removedAt != 0) != contains(believed, from) {
+				t.Errorf("the notice of %d after %d ticks without a leader: %v", from, silence, err)
+			}
+		}
+	}
+}

@@ -18,7 +18,7 @@ import (
 func (n *Node) mayCampaign() bool {
 	active, committed := n.configurations.active(), n.configurations.activeAt(n.log.commit)
 	voter := active.Configuration.Voter(n.config.ID) || committed.Configuration.Voter(n.config.ID)
-	return n.fit && voter && n.installing == nil && !n.ambiguous && n.log.last == n.newest() && n.removedAt <= committed.Index
+	return n.fit && voter && n.installing == nil && !n.diverged && n.log.last == n.newest() && n.removedAt <= committed.Index
 }
 
 // electionTimeout starts an election if this node may campaign.
@@ -138,7 +138,7 @@ func (n *Node) yield(m Vote) {
 // mayGrant reports whether the request may be granted. A repeated request passes the same tests as the first one: the
 // log may have changed since the vote (hashicorp/raft#661).
 func (n *Node) mayGrant(m Vote) bool {
-	if m.Term < n.hard.Term {
+	if m.Term < n.hard.Term || m.From == n.rival {
 		return false
 	}
 	free := n.hard.Vote == m.From || n.hard.Vote == 0 && n.leader == 0

@@ -106,11 +106,12 @@ func (s *source) message(n *Node) Message {
 		}
 		return Append{e, prev, s.entries(prev), Index(s.number()), s.number(), s.draw(20)}
 	case 1:
-		return AppendAck{e, Index(s.number()), s.draw(2) == 1, Index(s.number()), s.id(), s.draw(3) == 0, s.draw(3) == 0, s.number(), s.draw(2) == 1}
+		return AppendAck{e, Index(s.number()), s.draw(2) == 1, Index(s.number()), s.id(), s.draw(3) == 0, s.draw(3) == 0, s.number(),
+			s.draw(2) == 1, Index(s.number())}
 	case 2:
-		return Heartbeat{e, s.id(), s.id(), s.number(), s.number()%2 == 1, s.draw(20)}
+		return Heartbeat{e, s.id(), s.id(), s.number(), s.number()%2 == 1, s.draw(20), Index(s.draw(2)) * Index(s.number())}
 	case 3:
-		return HeartbeatAck{e, s.number()}
+		return HeartbeatAck{e, s.number(), Index(s.number()), s.draw(3) == 0}
 	case 4:
 		return Vote{e, s.id(), s.draw(2) == 1, s.draw(2) == 1, s.draw(20)}
 	case 5:

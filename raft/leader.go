@@ -35,6 +35,8 @@ type peer struct {
 	round           uint64
 	// acked is the entry at match(), zero if its term is not known.
 	acked EntryID
+	// sent is the newest entry that was ever sent to the peer. foreign is a later one that it has had, or 0.
+	sent, foreign Index
 	// sentCommit is the highest commit index sent to the peer. expecting reports whether clients of the peer wait for a
 	// higher one.
 	sentCommit Index
@@ -242,6 +244,7 @@ func (n *Node) onAppendAck(m AppendAck) error {
 	switch {
 	case m.Diverged:
 		n.onDiverged(p)
+	case p.noticeForeign(m.Last): // it acknowledges other entries with the same ids
 	case m.Lost && m.Prev <= p.match():
 		n.onLost(p, m)
 	case m.Rejected:
@@ -268,6 +271,11 @@ func (n *Node) onHeartbeatAck(m HeartbeatAck) error {
 	p := n.answered(m.Envelope, m.Round)
 	if p == nil {
 		return fmt.Errorf("%w: heartbeat acknowledged by %d", ErrStale, m.From)
+	}
+	if m.Diverged {
+		n.overtake(m.Last)
+	} else if p.noticeForeign(m.Last) {
+		return nil // further appends would hide the difference
 	}
 	if p.checkDue && n.now-p.sentAt >= uint64(n.roundTripTo(p.id)) {
 		p.checkDue = false

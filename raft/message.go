@@ -54,6 +54,8 @@ type AppendAck struct {
 	// Expecting reports whether clients of the sender wait for entries. The leader then sends it each new commit index
 	// immediately.
 	Expecting bool
+	// Last is the sender's newest entry before the Append if that is of this term, or zero (rollback.go).
+	Last Index
 }
 
 // Heartbeat prevents a follower from campaigning and carries the commit index and the read round (paper §5.2).
@@ -70,12 +72,18 @@ type Heartbeat struct {
 	Silent bool
 	// ElectionTicks is the leader's T (timeout.go).
 	ElectionTicks int
+	// Foreign is an entry of this term that the follower has reported and the leader had not sent to it, or zero.
+	Foreign Index
 }
 
 // HeartbeatAck answers a Heartbeat that is not silent.
 type HeartbeatAck struct {
 	Envelope
 	Round uint64
+	// Last is the sender's newest entry if that is of this term or Diverged is set, and otherwise zero.
+	Last Index
+	// Diverged reports whether the sender has another history, and waits for a snapshot of an entry after Last.
+	Diverged bool
 }
 
 // Vote requests a vote (RequestVote, paper §5.2), or a PreVote if Pre is set (§9.6).

@@ -26,11 +26,11 @@ type Node struct {
 	configurations configurations
 	// known is the newest entry that a leader reported as committed. The log may lack it.
 	known EntryID
-	// ambiguous is set when two leaders have met in one term, after the disk of this node returned to an older state.
-	// Then entries with equal ids may differ, and the node needs a snapshot. divergedFrom is the term of the last
-	// leader whose log conflicts with entries that are committed here.
-	ambiguous    bool
-	divergedFrom Term
+	// diverged is set when this node has another history than a leader (rollback.go). Entries with equal ids may then
+	// differ, so only a snapshot that replaces the whole log clears it.
+	diverged bool
+	// rival is a leader with another history that no majority is known to follow, or 0. It gets no answer and no vote.
+	rival ID
 	// voters are the ids of the active configuration whose votes count.
 	voters []ID
 
@@ -175,7 +175,7 @@ func (n *Node) Status() Status {
 		Commit: n.log.commit, Applied: n.log.applied,
 		First: n.log.base.Index + 1, Last: n.log.last, Stable: n.log.stable,
 		Configuration: active.Configuration, ConfigurationIndex: active.Index,
-		Diverged: n.divergedFrom != 0, Transferring: n.lead.transferee, ContactTicks: n.contact, ElectionTicks: n.electionTicks,
+		Diverged: n.diverged, Transferring: n.lead.transferee, ContactTicks: n.contact, ElectionTicks: n.electionTicks,
 	}
 	if n.role == Leader {
 		s.ContactTicks = n.quorumSilence()
@@ -277,8 +277,7 @@ type Status struct {
 	// Configuration is the active configuration. Its entry at ConfigurationIndex may be uncommitted.
 	Configuration      Configuration
 	ConfigurationIndex Index
-	// Diverged reports whether this node has committed entries that conflict with the leader's log. It needs a
-	// snapshot.
+	// Diverged reports whether this node has another history than the leader. It needs a snapshot.
 	Diverged bool
 	// Transferring is the target of the current leadership transfer, or 0.
 	Transferring ID

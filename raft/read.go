@@ -177,7 +177,7 @@ func (n *Node) onReadIndexAck(m ReadIndexAck) error {
 		return fmt.Errorf("%w: read index %d from %d", ErrStale, m.Seq, m.From)
 	}
 	var err error
-	if m.Rejected {
+	if m.Rejected || n.diverged {
 		err = ErrNotLeader
 	}
 	asked := n.reads.asked[:answered]

@@ -77,6 +77,9 @@ func (n *Node) sendEmptyAppend(p *peer) {
 // transmit sends one append.
 func (n *Node) transmit(p *peer, prev EntryID, entries []Entry, bytes int) {
 	p.appendDue, p.sentAt = false, n.now
+	if len(entries) > 0 {
+		p.sent = max(p.sent, prev.Index+Index(len(entries)))
+	}
 	replicating := p.progress.State() == tracker.Replicate
 	p.progress.Sent(len(entries), bytes)
 	if replicating {
@@ -100,7 +103,7 @@ func (n *Node) sendHeartbeat(p *peer) {
 	term, _ := n.log.term(n.log.commit)
 	n.send(Heartbeat{
 		Envelope: n.to(p.id), Match: p.acked, Commit: EntryID{Term: term, Index: n.log.commit},
-		Round: n.reads.round, Silent: !p.heartbeatDue, ElectionTicks: n.electionTicks,
+		Round: n.reads.round, Silent: !p.heartbeatDue, ElectionTicks: n.electionTicks, Foreign: p.foreign,
 	})
 	p.heartbeatDue, p.silentDue = false, false
 	p.sentCommit = max(p.sentCommit, min(n.log.commit, p.match()))

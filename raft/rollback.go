@@ -18,8 +18,17 @@ import (
 //   - A node that was the only voter at the time of the copy elects itself again and commits its own entries. A leader
 //     whose log conflicts with them sends a snapshot.
 //
-// Limit: if only the node with the old disk and an unreachable node had stored an entry, its loss remains undetected,
-// and the cluster can elect a leader without it.
+// If most disks return, the cluster begins a second history and elects leaders for the same terms again. A node with a
+// later copy then has foreign entries, whose ids the leader uses for others. Only the leader of a term sends its
+// entries, so a follower cannot have more of them than the leader has sent to it. Each answer names the newest one, and
+// the leader compares: a delayed answer names fewer, while a follower could not tell a delayed message from a short log.
+//
+// Limits: foreign entries of an earlier term than the leader's are noticed only if the terms of the logs differ, so the
+// state machines must compare their results. A node with a later copy that wins an election replaces the entries that
+// its voters do not know to be committed.
+//
+// If only the node with the old disk and an unreachable node had stored an entry, its loss remains undetected, and
+// the cluster can elect a leader without it.
 
 // newest returns the entry that the log of a leader must reach: the last entry of this log, the one in HardState.Acked,
 // or the newest one known to be committed.
@@ -59,18 +68,75 @@ func (n *Node) retains(leader ID, acked EntryID) bool {
 	return false
 }
 
-// diverge answers a leader whose log conflicts with entries that are committed here. The log of the leader is
-// authoritative, because a majority elected it. The node requests a snapshot as soon as one can be newer than its
-// commit index.
-func (n *Node) diverge(m Append) error {
-	if n.divergedFrom != m.Term {
-		n.divergedFrom = m.Term
-		n.emit(Diverged{Leader: m.From, Committed: n.log.commit})
+var errRival = fmt.Errorf("%w: the leader lacks entries that are committed here", ErrIgnored)
+
+// compareHistory acts if another entry is committed here at the index of a leader's entry. Votes compare only the ends
+// of logs, so a node with a later copy can win them from a majority with another history. This node therefore yields
+// only to a leader that has committed an entry of its term. It deserts any other, and such a majority elects its own.
+func (n *Node) compareHistory(leader ID, id EntryID) error {
+	switch {
+	case n.diverged || id.Index > n.log.commit || !n.log.conflicts(id):
+	case n.known.Term == n.hard.Term:
+		n.diverge(leader)
+	default:
+		n.rival, n.known = leader, EntryID{}
+		n.becomeFollower(n.hard.Term, 0, "the leader has another history")
+		return errRival
 	}
+	return nil
+}
+
+// lastOfTerm returns the index of the newest entry if it is of the current term, or 0. The base does not count, because
+// any node may have sent the snapshot.
+func (n *Node) lastOfTerm() Index {
+	if n.log.last.Term != n.hard.Term || n.log.last == n.log.base {
+		return 0
+	}
+	return n.log.last.Index
+}
+
+// noticeForeign reports whether the lastOfTerm of a peer is an entry that this leader has not sent to it. If so, the
+// heartbeats tell the peer.
+func (p *peer) noticeForeign(last Index) bool {
+	if last <= p.sent {
+		return false
+	}
+	if last > p.foreign {
+		p.foreign, p.heartbeatDue = last, true
+	}
+	return true
+}
+
+// diverge records that this node has another history than a leader. That of the leader is authoritative, because a
+// majority elected it.
+func (n *Node) diverge(leader ID) {
+	if !n.diverged {
+		n.diverged = true
+		n.emit(Diverged{Leader: leader, Committed: n.log.commit})
+	}
+}
+
+// supersedes reports whether a snapshot that ends with an entry would replace the whole log.
+func (n *Node) supersedes(at EntryID) bool { return at.Index > n.log.commit && !n.log.holds(at) }
+
+// requestSnapshot answers an append on a diverged node, as soon as a snapshot can be newer than its commit index.
+func (n *Node) requestSnapshot(m Append) error {
 	if m.Commit > n.log.commit {
 		n.send(AppendAck{Envelope: n.to(m.From), Rejected: true, Diverged: true, Prev: m.Prev.Index, Round: m.Round})
 	}
 	return fmt.Errorf("%w: %d of term %d has other entries up to %d, which is committed here", ErrIgnored, m.From, m.Term, n.log.commit)
+}
+
+// maxPadding is the number of uncommitted entries at which overtake pauses, so that writes do not wait long behind it.
+const maxPadding = 4096
+
+// overtake appends empty entries until this log is longer than that of a diverged peer. The index of a state machine
+// never decreases, so the peer could otherwise install no snapshot before clients have written enough.
+func (n *Node) overtake(last Index) {
+	goal := min(last+1, n.log.commit+maxPadding)
+	if goal > n.log.last.Index && n.config.Snapshots && n.lead.transferee == 0 && n.lead.leaving == 0 {
+		n.lead.append(n, EntryNoop, make([][]byte, goal-n.log.last.Index)...)
+	}
 }
 
 // onLost handles the message of a peer that has lost acknowledged entries.

@@ -95,3 +95,65 @@ func TestDivergedPeerGetsSnapshot(t *testing.T) {
 		t.Errorf("snapshots are sent: %+v", r.Snapshot)
 	}
 }
+
+// A leader does not count a peer with entries that it has not sent, tells it so, and overtakes it in bounded steps.
+func TestLeaderNoticesForeignEntries(t *testing.T) {
+	from, last := Envelope{2, 1, 2}, Index(3*maxPadding)
+	for _, ack := range []Message{AppendAck{Envelope: from, Match: 4, Last: last}, HeartbeatAck{Envelope: from, Last: last}} {
+		cl, m := lead(t, voters(1, 2, 3), HardState{Term: 1}, 1, 1)
+		m.node.config.Snapshots = true
+		run(cl)
+		step(t, m, ack)
+		if beat := only[Heartbeat](t, toNode(2, run(cl))); beat.Foreign != last || m.node.log.commit != 0 {
+			t.Errorf("after %+v, commit is %d and the heartbeat %+v", ack, m.node.log.commit, beat)
+		}
+		waits := HeartbeatAck{Envelope: from, Last: last, Diverged: true}
+		for _, want := range []Index{maxPadding, 2 * maxPadding, last, last + 1, last + 1} {
+			step(t, m, waits, waits)
+			run(cl)
+			if m.node.log.last.Index != want {
+				t.Fatalf("the log ends at %s, want %d", m.node.log.last, want)
+			}
+			step(t, m, AppendAck{Envelope: Envelope{3, 1, 2}, Match: want})
+		}
+	}
+}
+
+// A node with foreign entries does not campaign before a snapshot has replaced them all. Then the notice is obsolete.
+func TestFollowerWithForeignEntries(t *testing.T) {
+	cl, m := solo(t, voters(1, 2, 3), HardState{Term: 2}, 2, 2, 2)
+	notice := Heartbeat{Envelope: Envelope{2, 1, 2}, Foreign: 4}
+	step(t, m, notice)
+	if ack := only[HeartbeatAck](t, run(cl)); !ack.Diverged || ack.Last != 4 || m.node.mayCampaign() {
+		t.Errorf("the node may campaign, or answers %+v", ack)
+	}
+	base := Base{Applied: EntryID{2, 4}, Configuration: voters(1, 2, 3), ConfigurationIndex: 1}
+	if err := m.node.Install(base); !errors.Is(err, ErrStale) {
+		t.Errorf("a snapshot that would keep the log: %v", err)
+	}
+	base.Applied.Index++
+	if err := m.node.Install(base); err != nil {
+		t.Fatal(err)
+	}
+	m.node.Installed(true)
+	step(t, m, notice)
+	if !m.node.mayCampaign() {
+		t.Error("the node has not healed")
+	}
+}
+
+// A node deserts a leader that contradicts its committed entries, until that leader has committed an entry of its term.
+func TestRivalLeader(t *testing.T) {
+	_, m := solo(t, voters(1, 2, 3), HardState{Term: 2}, 2, 2, 2)
+	n, from, probe := m.node, Envelope{3, 1, 5}, appendOf(3, 5, EntryID{4, 4}, 9)
+	step(t, m, beatOf(2, 2, EntryID{2, 4}), Heartbeat{Envelope: from, Commit: EntryID{4, 9}})
+	err := n.Step(probe)
+	votes := n.mayGrant(Vote{Envelope: Envelope{3, 1, 6}, Last: EntryID{5, 10}, Pre: true})
+	if !errors.Is(err, errRival) || n.leader != 0 || !n.mayCampaign() || votes {
+		t.Errorf("%v: the node follows %d, may not campaign, or votes for the rival", err, n.leader)
+	}
+	step(t, m, Heartbeat{Envelope: from, Commit: EntryID{5, 10}})
+	if err := n.Step(probe); !n.diverged || n.leader != 3 {
+		t.Errorf("the node has not yielded: %v", err)
+	}
+}

@@ -89,6 +89,8 @@ func (n *Node) Install(base Base) error {
 		return fmt.Errorf("%w: a snapshot up to %s is being installed", ErrBusy, n.installing.Applied)
 	case at.Index <= n.log.commit && !(n.needSnapshot && at.Index >= n.log.applied):
 		return fmt.Errorf("%w: snapshot up to %s, %d is committed here", ErrStale, at, n.log.commit)
+	case n.diverged && !n.supersedes(at):
+		return fmt.Errorf("%w: snapshot up to %s, another history ends at %s here", ErrStale, at, n.log.last)
 	case n.role == Leader:
 		return fmt.Errorf("%w: snapshot up to %s for the leader of term %d", ErrStale, at, n.hard.Term)
 	case base.Configuration.validate() != nil || base.ConfigurationIndex > at.Index || at.Term == 0 || at.Index >= maxNumber:
@@ -118,7 +120,7 @@ func (n *Node) Installed(ok bool) {
 	if !ok || base == nil {
 		return
 	}
-	n.needSnapshot, n.ambiguous, n.divergedFrom = false, false, 0
+	n.needSnapshot = false
 	at := base.Applied
 	before := *n.configurations.activeAt(n.log.commit)
 	installed := SnapshotInstalled{Last: at}
@@ -144,7 +146,7 @@ func (n *Node) beginLog(base *Base) {
 	for i := range n.writes {
 		n.writes[i].last = 0
 	}
-	n.beginning = base
+	n.beginning, n.diverged = base, false
 	n.configurations = configurations{list: []ConfigurationAt{{Index: base.ConfigurationIndex, Configuration: base.Configuration}}}
 	n.configurationChanged()
 	n.finishRepair()

@@ -31,6 +31,8 @@ type Quarantine struct {
 	Dropped bool `json:"dropped,omitempty"`
 	// Content reports that Mine and Others are hashes of the content, from a verification.
 	Content bool `json:"content,omitempty"`
+	// Abandoned reports that the cluster has continued from an older state than this node. Others is as for Dropped.
+	Abandoned bool `json:"abandoned,omitempty"`
 	// Unread is the error that occurred while the file was read. If it is set, the other fields are empty.
 	Unread error `json:"-"`
 }
@@ -52,6 +54,9 @@ func (q Quarantine) Error() string {
 	}
 	if q.Dropped {
 		return fmt.Sprintf("its disk was full, and at index %d it has dropped its rows to make room for a snapshot", q.Index)
+	}
+	if q.Abandoned {
+		return fmt.Sprintf("up to index %d it has committed entries that are not in the leader's log", q.Index)
 	}
 	if q.Content {
 		return fmt.Sprintf("at index %d the hash of its content is %.16s, and that of a majority of the voters is %.16s", q.Index, q.Mine, q.Others)

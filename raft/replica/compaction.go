@@ -66,6 +66,22 @@ func (r *Replica) compactOnce(status *raft.Status) error {
 	return nil
 }
 
+// Expire exempts the entries up to an index from KeepLogBytes and KeepLogTime. They are compacted as soon as neither a
+// connected peer nor the archive needs them.
+func (r *Replica) Expire(through raft.Index) {
+	r.retention.mu.Lock()
+	r.retention.expired = through
+	r.retention.mu.Unlock()
+	r.compactSoon()
+}
+
+func (r *Replica) compactSoon() {
+	select {
+	case r.cut <- struct{}{}:
+	default:
+	}
+}
+
 // ExtraLogBytes returns about how much space a compaction would free if Config.LogSizes returned its least values. It
 // is 0 only if no segment would be removed.
 func (r *Replica) ExtraLogBytes() int64 {
@@ -98,10 +114,7 @@ func (r *Replica) watchLimit(h *Handler) {
 	}
 	applied := r.Applied()
 	if r.retention.Due(applied) {
-		select {
-		case r.cut <- struct{}{}:
-		default:
-		}
+		r.compactSoon()
 	}
 	h.AtLimit(r.retention.AtLimit(applied, raft.Index(r.applier.committed.Load()), r.writer.waiting.Load()))
 }

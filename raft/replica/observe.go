@@ -42,7 +42,7 @@ func (h *Handler) observe(event raft.Event) {
 		h.log.Error("the disk of a peer returned to an older state: acknowledged entries are missing and are sent again",
 			"term", uint64(h.term), "peer", uint64(e.ID), "acknowledged", uint64(e.Acked))
 	case raft.Diverged:
-		h.log.Error("this node has committed entries that are not in the leader's log, because its disk returned to an older state; a snapshot replaces its database",
+		h.log.Error("this node has committed entries that are not in the leader's log, because disks returned to an older state; a snapshot replaces its database",
 			"term", uint64(h.term), "peer", uint64(e.Leader), "index", uint64(e.Committed))
 	case raft.LearnerLags:
 		h.log.Warn("a learner does not catch up and cannot be promoted", "peer", uint64(e.ID), "behind", uint64(e.Behind))

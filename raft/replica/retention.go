@@ -28,7 +28,9 @@ type Retention struct {
 	// KeepLogTime. Entries that were in the log at the start have the age of the process.
 	marks []mark
 	old   raft.Index
-	mu    sync.Mutex // guards marks and old
+	// expired is the argument of Replica.Expire.
+	expired raft.Index
+	mu      sync.Mutex // guards marks, old and expired
 	// transfers are used by Pace.
 	transfers map[raft.ID]*snapshotTransfer
 }
@@ -75,7 +77,7 @@ func (r *Retention) Through(now time.Time, status *raft.Status) raft.Index {
 
 func (r *Retention) through(keep, limit int64, status *raft.Status) raft.Index {
 	r.mu.Lock()
-	through := min(r.log.Behind(keep), r.old)
+	through := max(min(r.log.Behind(keep), r.old), r.expired)
 	r.mu.Unlock()
 	for _, p := range status.Peers {
 		if p.Alive || p.State == "snapshot" {

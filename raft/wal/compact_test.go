@@ -231,3 +231,23 @@ func TestBehind(t *testing.T) {
 	}
 	closeLog(t, w)
 }
+
+func TestRotate(t *testing.T) {
+	files, hard := newDisk(1), raft.HardState{Term: 1, Vote: 2}
+	w := create(t, files)
+	mustAppend(t, w, &raft.Write{HardState: hard, Entries: []raft.Entry{configuration(t, 1, 1, 1, 2), entry(1, 2, 100)}})
+	for _, through := range []raft.Index{0, 0, 2} {
+		if last, err := w.Rotate(); last != 2 || err != nil {
+			t.Fatalf("got %d, %v", last, err)
+		}
+		mustCompact(t, w, through)
+		closeLog(t, w)
+		var r wal.Recovered
+		w, r = open(t, files)
+		if r.Log.Base.Index != through || r.Log.Last.Index != 2 || r.HardState != hard {
+			t.Errorf("recovered %+v", r)
+		}
+	}
+	mustAppend(t, w, &raft.Write{HardState: hard, Entries: []raft.Entry{entry(1, 3, 100)}})
+	closeLog(t, w)
+}

@@ -23,7 +23,7 @@ func (w *WAL) Mark() error {
 	if err := w.enter(); err != nil {
 		return err
 	}
-	defer w.busy.Done()
+	defer w.leave()
 	if w.marked {
 		return nil
 	}

@@ -20,14 +20,15 @@ const maxIdleBuffer = 4 << 20
 // WAL is an open log, returned by Create and Open. Append and Mark must not be called concurrently with each other. All
 // other methods may be called concurrently. The caller must call Close.
 //
-// No lock is held while a record is written or read.
+// No lock that a read needs is held while a record is written or read.
 type WAL struct {
 	options Options
 	// anyNode accepts the log of any cluster and node. The first segment determines which. Inspect uses it.
 	anyNode bool
 
-	// Append and Mark own the fields from active to buffer. active is the newest segment and the last one of
-	// index.segments. Its end increases.
+	// writing guards the fields from active to buffer. Only Rotate ever competes for it.
+	writing sync.Mutex
+	// active is the newest segment and the last one of index.segments. Its end increases.
 	active *segment
 	tip    tip
 	// marked reports whether a marker is at active.end. The next record overwrites it: a marker is not synced, so after
@@ -125,7 +126,7 @@ func (w *WAL) Append(writes ...*raft.Write) error {
 	if err := w.enter(); err != nil {
 		return err
 	}
-	defer w.busy.Done()
+	defer w.leave()
 	r, err := w.merge(writes)
 	if err == nil {
 		err = w.check(r)
@@ -144,18 +145,39 @@ func (w *WAL) Append(writes ...*raft.Write) error {
 	return err
 }
 
-// enter begins a call of Append or Mark. The caller must call w.busy.Done if it returns nil.
+// Rotate begins a new segment, so that Compact can remove all present entries, and returns the last of them. Its errors
+// are those of Append.
+func (w *WAL) Rotate() (last raft.Index, err error) {
+	if err := w.enter(); err != nil {
+		return 0, err
+	}
+	defer w.leave()
+	if err = w.roll(new(record)); err != nil && !errors.Is(err, ErrNoRoom) {
+		err = w.poison(err)
+	}
+	return w.active.base.Index, err
+}
+
+// enter begins a call of Append, Mark or Rotate. The caller must call leave if it returns nil.
 func (w *WAL) enter() error {
+	w.writing.Lock()
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	err := w.failed
 	if w.closed {
-		return ErrClosed
+		err = ErrClosed
 	}
-	if w.failed != nil {
-		return w.failed
+	if err != nil {
+		w.writing.Unlock()
+		return err
 	}
 	w.busy.Add(1)
 	return nil
+}
+
+func (w *WAL) leave() {
+	w.writing.Unlock()
+	w.busy.Done()
 }
 
 func (w *WAL) poison(err error) error {

@@ -8,8 +8,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/testcluster/whole"
@@ -152,4 +154,24 @@ func TestDataOfAnotherBuild(t *testing.T) {
 	if !errors.Is(err, engine.ErrVersion) || !strings.Contains(err.Error(), runtime.GOOS+"/"+runtime.GOARCH) {
 		t.Errorf("got %v", err)
 	}
+}
+
+// After a downgrade, a new node with the old program needs no entry of the later version.
+func TestJoinAfterDowngrade(t *testing.T) {
+	t.Parallel()
+	configure := func(_ int, config *db.Config) { config.Versions = oldProgram }
+	withCluster(t, whole.Options{Nodes: 1, Configure: configure}, func(t *testing.T, c *cluster) {
+		c.replace(0, newProgram)
+		c.awaitExecution(4, 0)
+		mustRun(t, c.open(0), "create table t(a)")
+		mustControl(c, c.open(0), "upgrade", "back")
+		time.Sleep(2 * time.Second)
+		c.replace(0, oldProgram)
+		joined := c.AddNode()
+		joined.Start()
+		c.Until("the table at the new node", func() error {
+			_, err := joined.Query(driver.LevelLocal, "select * from t")
+			return err
+		})
+	})
 }

@@ -303,6 +303,9 @@ func (c *contact) receive(now time.Duration, from raft.ID) {
 // another one.
 func (c *checker) ticked(n *node) {
 	w := c.world
+	if n.handler.Status().Diverged { // mayRevert permits no second history
+		w.fail("one-history", "node %d takes its log for that of another history", n.id)
+	}
 	silence := w.silence()
 	at := n.shadow.configuration()
 	if n.role != raft.Leader || n.contact.configuration != at.Index {

@@ -77,6 +77,9 @@ type Cluster struct {
 	connectors []*driver.Connector
 }
 
+// forkText is in the log of a node that finds that the leader has another history.
+const forkText = "committed entries that are not in the leader's log"
+
 // patience limits, in virtual time, every wait for a cluster without faults.
 const patience = time.Minute
 
@@ -322,6 +325,10 @@ func (c *Cluster) abort(n *Node) {
 // end stops all remaining clients and nodes, also after a failure, because no goroutine may outlive the bubble.
 func (c *Cluster) end() {
 	c.load.end(c.Failed())
+	forks := c.History.text(func(e event) bool { return strings.Contains(e.what, forkText) })
+	if forks != "" && c.images == 0 {
+		c.Errorf("violation: a second history without a copy of a disk:\n%s", forks)
+	}
 	if c.Failed() && c.options.Explain {
 		c.Log(c.History)
 	}

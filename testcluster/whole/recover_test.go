@@ -1,6 +1,7 @@
 package whole
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/offline"
 )
 
@@ -137,5 +139,48 @@ func TestDrillStopsNobody(t *testing.T) {
 		if !c.hasLogged("was left behind") {
 			c.Error("the nodes have not met")
 		}
+	})
+}
+
+// A removed voter serves nothing after a restart, although no member can tell it. A recovery makes it usable again.
+func TestRemovalIsStored(t *testing.T) {
+	t.Parallel()
+	Start(t, Options{}, func(c *Cluster) {
+		n := c.Follower()
+		n.Exec("create table t(x)")
+		c.must(c.Client(c.Leader().number).Control("remove", n.db.Name()))
+		c.Eventually("the stop", func() bool { return errors.Is(n.db.Err(), db.ErrRemoved) })
+		for _, each := range c.nodes {
+			each.Stop()
+		}
+		n.Start()
+		if _, err := n.Query(driver.LevelLocal, "select * from t"); err == nil || !errors.Is(n.db.Err(), db.ErrRemoved) {
+			c.Errorf("a read returns %v, and the node reports %v", err, n.db.Err())
+		}
+		n.Stop()
+		n.recoverAlone()
+		n.Start()
+		n.Exec("insert into t values(1)")
+	})
+}
+
+func TestRecoverWithoutLog(t *testing.T) {
+	t.Parallel()
+	Run(t, Options{Databases: []string{"shop"}}, func(c *Cluster) {
+		client := c.Client()
+		c.must(client.Do(Kinds[0], patience))
+		time.Sleep(time.Second)
+		for _, n := range c.nodes {
+			n.Stop()
+			c.must(os.RemoveAll(filepath.Join(n.Dir(), "wal")))
+		}
+		c.Node(2).Retire()
+		c.Node(3).Retire()
+		c.Node(1).recoverAlone()
+		c.Node(1).Start()
+		for range 2 {
+			c.AddNode().Start()
+		}
+		c.must(client.Do(Kinds[0], patience))
 	})
 }

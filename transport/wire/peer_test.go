@@ -39,13 +39,14 @@ func randomMessage(r *rand.Rand) raft.Message {
 		if coin() {
 			hint := id()
 			return raft.AppendAck{Envelope: e, Rejected: true, Prev: hint.Index + raft.Index(r.UintN(5)), Hint: hint,
-				Lost: coin(), Diverged: coin(), Round: number()}
+				Lost: coin(), Diverged: coin(), Round: number(), Last: id().Index}
 		}
 		return raft.AppendAck{Envelope: e, Match: index(), Round: number(), Expecting: coin()}
 	case 2:
-		return raft.Heartbeat{Envelope: e, Match: id(), Commit: id(), Round: number(), Silent: coin(), ElectionTicks: r.IntN(6000)}
+		return raft.Heartbeat{Envelope: e, Match: id(), Commit: id(), Round: number(), Silent: coin(), ElectionTicks: r.IntN(6000),
+			Foreign: id().Index}
 	case 3:
-		return raft.HeartbeatAck{Envelope: e, Round: number()}
+		return raft.HeartbeatAck{Envelope: e, Round: number(), Last: id().Index, Diverged: coin()}
 	case 4:
 		return raft.Vote{Envelope: e, Last: id(), Pre: coin(), Transfer: coin(), ElectionTicks: r.IntN(6000)}
 	case 5:

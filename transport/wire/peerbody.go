@@ -21,13 +21,14 @@ func packPeer(envelope PeerEnvelope) *peerpb.PeerMessage {
 	case raft.AppendAck:
 		p.Body = &peerpb.PeerMessage_AppendAck{AppendAck: &peerpb.AppendAck{
 			Match: uint64(m.Match), Rejected: m.Rejected, Prev: uint64(m.Prev), Hint: packID(m.Hint), Round: m.Round,
-			Lost: m.Lost, Diverged: m.Diverged, Expecting: m.Expecting}}
+			Lost: m.Lost, Diverged: m.Diverged, Expecting: m.Expecting, Last: uint64(m.Last)}}
 	case raft.Heartbeat:
 		p.Body = &peerpb.PeerMessage_Heartbeat{Heartbeat: &peerpb.Heartbeat{
 			Match: packID(m.Match), Commit: packID(m.Commit), Round: m.Round, Silent: m.Silent,
-			ElectionTicks: uint32(m.ElectionTicks)}}
+			ElectionTicks: uint32(m.ElectionTicks), Foreign: uint64(m.Foreign)}}
 	case raft.HeartbeatAck:
-		p.Body = &peerpb.PeerMessage_HeartbeatAck{HeartbeatAck: &peerpb.HeartbeatAck{Round: m.Round}}
+		p.Body = &peerpb.PeerMessage_HeartbeatAck{HeartbeatAck: &peerpb.HeartbeatAck{
+			Round: m.Round, Last: uint64(m.Last), Diverged: m.Diverged}}
 	case raft.Vote:
 		p.Body = &peerpb.PeerMessage_Vote{Vote: &peerpb.Vote{Last: packID(m.Last), Pre: m.Pre, Transfer: m.Transfer,
 			ElectionTicks: uint32(m.ElectionTicks)}}
@@ -72,13 +73,15 @@ func unpackPeer(p *peerpb.PeerMessage) (raft.Message, error) {
 	case *peerpb.PeerMessage_AppendAck:
 		m := body.AppendAck
 		return raft.AppendAck{Envelope: e, Match: raft.Index(m.Match), Rejected: m.Rejected, Prev: raft.Index(m.Prev),
-			Hint: unpackID(m.Hint), Round: m.Round, Lost: m.Lost, Diverged: m.Diverged, Expecting: m.Expecting}, nil
+			Hint: unpackID(m.Hint), Round: m.Round, Lost: m.Lost, Diverged: m.Diverged, Expecting: m.Expecting,
+			Last: raft.Index(m.Last)}, nil
 	case *peerpb.PeerMessage_Heartbeat:
 		m := body.Heartbeat
 		return raft.Heartbeat{Envelope: e, Match: unpackID(m.Match), Commit: unpackID(m.Commit), Round: m.Round, Silent: m.Silent,
-			ElectionTicks: int(m.ElectionTicks)}, nil
+			ElectionTicks: int(m.ElectionTicks), Foreign: raft.Index(m.Foreign)}, nil
 	case *peerpb.PeerMessage_HeartbeatAck:
-		return raft.HeartbeatAck{Envelope: e, Round: body.HeartbeatAck.Round}, nil
+		m := body.HeartbeatAck
+		return raft.HeartbeatAck{Envelope: e, Round: m.Round, Last: raft.Index(m.Last), Diverged: m.Diverged}, nil
 	case *peerpb.PeerMessage_Vote:
 		m := body.Vote
 		return raft.Vote{Envelope: e, Last: unpackID(m.Last), Pre: m.Pre, Transfer: m.Transfer, ElectionTicks: int(m.ElectionTicks)}, nil

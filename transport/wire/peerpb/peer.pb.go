@@ -745,6 +745,7 @@ type AppendAck struct {
 	Lost          bool                   `protobuf:"varint,6,opt,name=lost,proto3" json:"lost,omitempty"`           // the sender has lost prev, which it had acknowledged
 	Diverged      bool                   `protobuf:"varint,7,opt,name=diverged,proto3" json:"diverged,omitempty"`   // the sender has committed different entries
 	Expecting     bool                   `protobuf:"varint,8,opt,name=expecting,proto3" json:"expecting,omitempty"` // clients of the sender wait for entries
+	Last          uint64                 `protobuf:"varint,9,opt,name=last,proto3" json:"last,omitempty"`           // the sender's newest entry before the append, if that is of this term
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -835,6 +836,13 @@ func (x *AppendAck) GetExpecting() bool {
 	return false
 }
 
+func (x *AppendAck) GetLast() uint64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
 type Heartbeat struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Match         *EntryID               `protobuf:"bytes,1,opt,name=match,proto3" json:"match,omitempty"`   // newest entry that the receiver has acknowledged
@@ -842,6 +850,7 @@ type Heartbeat struct {
 	Round         uint64                 `protobuf:"varint,3,opt,name=round,proto3" json:"round,omitempty"`
 	Silent        bool                   `protobuf:"varint,4,opt,name=silent,proto3" json:"silent,omitempty"`                                    // wants no HeartbeatAck
 	ElectionTicks uint32                 `protobuf:"varint,5,opt,name=election_ticks,json=electionTicks,proto3" json:"election_ticks,omitempty"` // as in Append
+	Foreign       uint64                 `protobuf:"varint,6,opt,name=foreign,proto3" json:"foreign,omitempty"`                                  // a last of the receiver that the leader had not sent to it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -911,9 +920,18 @@ func (x *Heartbeat) GetElectionTicks() uint32 {
 	return 0
 }
 
+func (x *Heartbeat) GetForeign() uint64 {
+	if x != nil {
+		return x.Foreign
+	}
+	return 0
+}
+
 type HeartbeatAck struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Round         uint64                 `protobuf:"varint,1,opt,name=round,proto3" json:"round,omitempty"`
+	Last          uint64                 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`         // the sender's newest entry, if that is of this term or diverged is set
+	Diverged      bool                   `protobuf:"varint,3,opt,name=diverged,proto3" json:"diverged,omitempty"` // the sender needs a snapshot of an entry after last
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -953,6 +971,20 @@ func (x *HeartbeatAck) GetRound() uint64 {
 		return x.Round
 	}
 	return 0
+}
+
+func (x *HeartbeatAck) GetLast() uint64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
+func (x *HeartbeatAck) GetDiverged() bool {
+	if x != nil {
+		return x.Diverged
+	}
+	return false
 }
 
 type Vote struct {
@@ -1945,7 +1977,7 @@ const file_transport_wire_peer_proto_rawDesc = "" +
 	"\aentries\x18\x02 \x03(\v2\x14.rsqld.peer.v1.EntryR\aentries\x12\x16\n" +
 	"\x06commit\x18\x03 \x01(\x04R\x06commit\x12\x14\n" +
 	"\x05round\x18\x04 \x01(\x04R\x05round\x12%\n" +
-	"\x0eelection_ticks\x18\x05 \x01(\rR\relectionTicks\"\xe1\x01\n" +
+	"\x0eelection_ticks\x18\x05 \x01(\rR\relectionTicks\"\xf5\x01\n" +
 	"\tAppendAck\x12\x14\n" +
 	"\x05match\x18\x01 \x01(\x04R\x05match\x12\x1a\n" +
 	"\brejected\x18\x02 \x01(\bR\brejected\x12\x12\n" +
@@ -1954,15 +1986,19 @@ const file_transport_wire_peer_proto_rawDesc = "" +
 	"\x05round\x18\x05 \x01(\x04R\x05round\x12\x12\n" +
 	"\x04lost\x18\x06 \x01(\bR\x04lost\x12\x1a\n" +
 	"\bdiverged\x18\a \x01(\bR\bdiverged\x12\x1c\n" +
-	"\texpecting\x18\b \x01(\bR\texpecting\"\xbe\x01\n" +
+	"\texpecting\x18\b \x01(\bR\texpecting\x12\x12\n" +
+	"\x04last\x18\t \x01(\x04R\x04last\"\xd8\x01\n" +
 	"\tHeartbeat\x12,\n" +
 	"\x05match\x18\x01 \x01(\v2\x16.rsqld.peer.v1.EntryIDR\x05match\x12.\n" +
 	"\x06commit\x18\x02 \x01(\v2\x16.rsqld.peer.v1.EntryIDR\x06commit\x12\x14\n" +
 	"\x05round\x18\x03 \x01(\x04R\x05round\x12\x16\n" +
 	"\x06silent\x18\x04 \x01(\bR\x06silent\x12%\n" +
-	"\x0eelection_ticks\x18\x05 \x01(\rR\relectionTicks\"$\n" +
+	"\x0eelection_ticks\x18\x05 \x01(\rR\relectionTicks\x12\x18\n" +
+	"\aforeign\x18\x06 \x01(\x04R\aforeign\"T\n" +
 	"\fHeartbeatAck\x12\x14\n" +
-	"\x05round\x18\x01 \x01(\x04R\x05round\"\x87\x01\n" +
+	"\x05round\x18\x01 \x01(\x04R\x05round\x12\x12\n" +
+	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x1a\n" +
+	"\bdiverged\x18\x03 \x01(\bR\bdiverged\"\x87\x01\n" +
 	"\x04Vote\x12*\n" +
 	"\x04last\x18\x01 \x01(\v2\x16.rsqld.peer.v1.EntryIDR\x04last\x12\x10\n" +
 	"\x03pre\x18\x02 \x01(\bR\x03pre\x12\x1a\n" +

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -16,6 +17,9 @@ const (
 	leaderlessElections = 4
 )
 
+// ErrLeftBehind marks a removal that a stop of the recovered cluster undoes.
+var ErrLeftBehind = errors.New("this node was left behind when the cluster was recovered without it")
+
 // CheckLeftBehind returns the error with which this node must stop, because it has dialled a peer that belongs to a
 // later epoch. A voter is believed at once. Any other node may be a learner or a recovered copy, which must not stop a
 // healthy cluster, so it is believed only if this node finds no leader. electionTimeout is 0 unless it is fixed.
@@ -28,9 +32,9 @@ func (cl *Cluster) CheckLeftBehind(
 			return nil
 		}
 	}
-	return fmt.Errorf("this node was left behind when the cluster was recovered without it, as node %d at %s reports "+
+	return fmt.Errorf("%w, as node %d at %s reports "+
 		"(if that is a drill or a mistake, stop that node and start this one again): %w",
-		peer, address, replica.ErrRemoved)
+		ErrLeftBehind, peer, address, replica.ErrRemoved)
 }
 
 // staysLeaderless reports whether this node knows no leader from now until end.

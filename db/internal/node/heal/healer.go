@@ -144,6 +144,7 @@ func (hl *Healer) Run(ctx context.Context) {
 func (hl *Healer) healOnce(ctx context.Context, now time.Time) {
 	h := &hl.requests
 	hl.discardObsolete()
+	hl.quarantineAbandoned()
 	hl.reviewDamage(ctx)
 	hl.updateFitness() // reads may have found damage
 	hl.pauseForSnapshot(ctx)
@@ -152,6 +153,9 @@ func (hl *Healer) healOnce(ctx context.Context, now time.Time) {
 	quarantined, failed := hl.databases.Quarantined(), hl.failure()
 	if errors.Is(failed, model.ErrUpgrade) || errors.Is(failed, verdict.ErrAwaited) {
 		return // a snapshot does not help
+	}
+	if hl.replica.Status().Diverged {
+		return // the leader sends a snapshot unasked
 	}
 	if failed == nil {
 		if h.needs.Swap(false) {
@@ -210,6 +214,7 @@ func (hl *Healer) failure() error {
 
 // noteFailure makes the next snapshot a healing, unless this node only lacks entries, space, a version or a verdict.
 func (hl *Healer) noteFailure() {
+	hl.quarantineAbandoned()
 	switch failed := hl.failure(); {
 	case failed == nil, files.Full(failed), hl.volume.LacksSpace(failed), errors.Is(failed, verdict.ErrAwaited):
 	case errors.Is(failed, model.ErrVersion), errors.Is(failed, model.ErrUpgrade), errors.Is(failed, errPaused):
