@@ -54,7 +54,7 @@ type pagedSearch struct {
 	// backup is a file for restores, and number the last $B.
 	backup            []byte
 	number, conflicts int
-	// repeatable is the number of executions that the reads would have if none were skipped.
+	// reads counts those of each transaction, and repeatable the occasions to repeat one.
 	reads      map[*interactive]uint64
 	repeatable uint64
 }
@@ -106,6 +106,7 @@ func (s *pagedSearch) advance(x *interactive) (err error) {
 	case n < 26:
 		s.reads[x]++
 		if _, err = x.try(s.pick(pagedReads...)); err == nil {
+			s.repeatable += s.reads[x]
 			x.IsCommitted()
 		}
 	case n < 31:
