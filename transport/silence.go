@@ -11,7 +11,7 @@ import (
 const (
 	// silenceStep is the minimum time between two packets that test whether a peer answers.
 	silenceStep = 10 * time.Millisecond
-	// silenceGap is the most that the time between two tests adds to a silence. A longer time means that nobody has
+	// silenceGap is the most that the time between two tests adds to a silence. A longer time means that no caller has
 	// asked, or that this process was paused itself and has not read the answers yet.
 	silenceGap = 125 * time.Millisecond
 )

@@ -50,6 +50,8 @@ type call struct {
 	stake      waiting.Stake
 	departures int
 	leftAt     time.Time
+	// onlyUnlocks is set for the commit of a transaction that has only read.
+	onlyUnlocks bool
 	// blank contains the options of the request's transaction if that can begin again at another node, or nil.
 	blank *TxOptions
 	// streamLost is set if the last attempt ended with the loss of its stream.
@@ -132,7 +134,7 @@ func (r *call) repeatable() bool { return r.numbered && (r.atomic || r.single) }
 // shouldRepeat reports whether to repeat the request after a failed attempt. refused is nil if no node answered.
 func (r *call) shouldRepeat(refused *Error) bool {
 	switch {
-	case r.within:
+	case r.within, r.isSettled():
 		return false
 	case r.unknown != nil:
 		known := refused != nil && !r.streamLost && (refused.isFinal() || refused.Retry != RetrySame || refused.Class == ClassSession)

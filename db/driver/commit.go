@@ -44,8 +44,11 @@ func (c *Conn) Commit(ctx context.Context) error {
 		// The session may now move to other nodes with its id, because the write number identifies the commit.
 		c.tx, c.outcomePending, call.numbered = txStatus{}, true, true
 	}
-	call.frame = call.commitFrame
+	call.frame, call.onlyUnlocks = call.commitFrame, begun.state == TxOpen && !begun.provisional
 	err := call.runWithoutRows(ctx)
+	if call.isSettled() {
+		return nil
+	}
 	if errors.Is(err, ErrForeignKey) && c.tx.state == TxOpen {
 		c.tx = begun
 		return err

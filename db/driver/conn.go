@@ -62,7 +62,7 @@ type Conn struct {
 	// unready is what the node has last said about itself, and searchedAt the end of the last search for a ready one.
 	unready    bool
 	searchedAt time.Time
-	// chosenAt is when the session came to its node, or last failed to leave it.
+	// chosenAt is when the session reached its node, or last failed to leave it.
 	chosenAt time.Time
 
 	// values are the settings that SQLite keeps for each connection, from the newest answer, or else firstValues.

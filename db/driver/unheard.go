@@ -106,6 +106,10 @@ func (r *call) leaveEarly(ctx context.Context) error {
 	return r.streamError(ctx, errUnheard)
 }
 
+// isSettled reports whether a commit that has left its node needs no answer. A quorum has confirmed each read of its
+// transaction, and the lock is gone, so nothing remains to be done.
+func (r *call) isSettled() bool { return r.onlyUnlocks && r.departures > 0 }
+
 // seeksNode reports whether an attempt has failed only because the request has left its node early. That node might
 // have answered, so the search for another one is more patient than after a loss.
 func (r *call) seeksNode(err error) bool {

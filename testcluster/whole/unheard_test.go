@@ -2,7 +2,9 @@ package whole
 
 import (
 	"database/sql"
+	"errors"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -142,6 +144,16 @@ func TestPauseAtFrozenNode(t *testing.T) {
 			c.must(tx.Commit())
 			c.expectWithin("a transaction", time.Since(begun), limit)
 		},
+		"write behind a lock that ends": func(c *Cluster) {
+			a := c.application(driver.Config{}, c.Follower())
+			a.timed((*application).read)
+			holder := c.application(driver.Config{}, c.Leader()).begin(nil, "insert into t values(1)")
+			c.Follower().freeze()
+			committed := make(chan error, 1)
+			time.AfterFunc(time.Second, func() { committed <- holder.Commit() })
+			c.expectWithin("the write after the commit", a.timed(writeOf(1))-time.Second, limit)
+			c.must(<-committed)
+		},
 		"repeated transaction": func(c *Cluster) {
 			leader := c.Leader()
 			tx := c.application(driver.Config{RepeatTransactions: true}, leader).begin(nil, "insert into t values(1)")
@@ -162,10 +174,19 @@ func TestSilentMemberWithLock(t *testing.T) {
 			c.Node(2).freeze()
 			c.expectWithin("another write", other.timed(writeOf(1)), 1500*time.Millisecond)
 			begun := time.Now()
-			if err := tx.Commit(); !driver.IsOutage(err) {
+			if err := tx.Commit(); !driver.IsOutage(err) || !strings.Contains(err.Error(), "connection to the") {
 				c.Errorf("the commit of the lost transaction returns %v", err)
 			}
 			c.expectWithin("its error", time.Since(begun), 700*time.Millisecond)
+		},
+		"loses it to a writer of the same pool": func(c *Cluster) {
+			a := c.application(driver.Config{}, c.Node(2))
+			idle, err := a.Conn(c.Context())
+			c.must(err)
+			defer a.begin(nil, "insert into t values(1)").Rollback()
+			c.must(idle.Close())
+			c.Node(2).freeze()
+			c.expectWithin("another write", a.timed(writeOf(1)), 1500*time.Millisecond)
 		},
 		"keeps it if it is distant": func(c *Cluster) {
 			c.Network.Place(1200*time.Millisecond, 0)
@@ -209,6 +230,35 @@ func TestDelayBecomesNoError(t *testing.T) {
 			tx := c.application(driver.Config{}, c.Follower()).begin(nil, "insert into t values(1)")
 			c.Follower().freezeBriefly()
 			c.must(tx.Commit())
+		},
+		"commit after reads at a replaced leader": func(c *Cluster) {
+			a := c.application(driver.Config{}, c.Leader())
+			tx := a.begin(nil, "select count(*) from t")
+			c.Leader().freezeBriefly()
+			c.must(tx.Commit())
+			a.timed((*application).transact)
+		},
+		"write behind a lock": func(c *Cluster) {
+			a := c.application(driver.Config{WaitTimeout: 800 * time.Millisecond}, c.Follower())
+			a.timed((*application).read)
+			holder := c.application(driver.Config{}, c.Leader()).begin(nil, "insert into t values(1)")
+			c.Follower().freezeBriefly()
+			if _, err := writeOf(1)(a); !errors.Is(err, driver.ErrBusy) {
+				c.Errorf("the write returns %v", err)
+			}
+			c.must(holder.Commit())
+		},
+		"rows that are not kept for a retry": func(c *Cluster) {
+			a, silent := c.application(driver.Config{}, c.Follower()), c.Follower()
+			a.timed((*application).read)
+			holder := c.application(driver.Config{}, c.Leader()).begin(nil, "insert into t values(1)")
+			committed := make(chan error, 1)
+			time.AfterFunc(100*time.Millisecond, func() { // the write waits at the leader
+				silent.freezeBriefly()
+				committed <- holder.Commit()
+			})
+			c.must(a.QueryRow("insert into t values(2) returning zeroblob(1100000)").Scan(new([]byte)))
+			c.must(<-committed)
 		},
 		"script": func(c *Cluster) {
 			a := c.application(driver.Config{}, c.Follower())

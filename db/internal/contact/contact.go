@@ -10,4 +10,9 @@ type Answer struct {
 	// Pending reports that a transaction or a write of the user at this member could still succeed if the member
 	// returned. It is false if Heard is set.
 	Pending bool `column:"pending"`
+	// Busy reports that a retry of a write could end worse than its first attempt. Either the leader is still executing
+	// or answering a request of the user from this member, whose rows may be too large to be kept for a retry. Or a
+	// long transaction has the write lock, which the entry that rules out the first attempt needs too. It is false if
+	// Heard is set.
+	Busy bool `column:"busy"`
 }

@@ -150,7 +150,7 @@ func (l *LAN) Isolate(p *Process) (heal func()) {
 	return l.Deafen(p)
 }
 
-// drop sends packets to a hardware address that nobody has. Unlike a missing route, this gives the sender no error.
+// drop sends packets to an unused hardware address. Unlike a missing route, this gives the sender no error.
 func (l *LAN) drop(from *Process, to ...*Process) {
 	var commands []string
 	for _, p := range to {

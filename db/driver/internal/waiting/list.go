@@ -29,7 +29,8 @@ const (
 	Outcome Stake = iota
 	// WorkAtNode is the stake of a read. Its node can finish it without the cluster, so a long one stays.
 	WorkAtNode
-	// WorkAtLeader is the stake of a write that can be repeated. A long one stays while the leader executes it.
+	// WorkAtLeader is the stake of a write that can be repeated. It stays while the leader is busy with it, or
+	// could not execute a retry.
 	WorkAtLeader
 	// Transaction means that a read-write transaction would end. The request stays while that can still commit.
 	Transaction
@@ -112,14 +113,23 @@ func (l *List) Answered(q Question, a contact.Answer, now time.Time) (leaving []
 	}
 	l.quiet[q.Node] = now.Add(retryPause)
 	for r := range l.requests {
-		isCheap := r.Stake != Transaction && !r.isLong
-		isLost := !a.Pending && r.begun.Before(q.asked) // the leader may have received later work after its answer
-		if r.Node == q.Node && (isCheap || isLost) {
+		if r.Node == q.Node && r.mayLeave(q, a) {
 			r.hasLeft, leaving = true, append(leaving, r)
 			delete(l.requests, r)
 		}
 	}
 	return leaving
+}
+
+// mayLeave reports whether the request loses nothing if it leaves a node that is not heard.
+func (r *Request) mayLeave(q Question, a contact.Answer) bool {
+	switch {
+	case r.Stake == WorkAtLeader && a.Busy:
+		return false
+	case r.Stake == Transaction || r.isLong:
+		return !a.Pending && r.begun.Before(q.asked) // the leader may have received later work after its answer
+	}
+	return true
 }
 
 // Unanswered records that no member could answer a question.

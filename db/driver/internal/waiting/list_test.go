@@ -22,17 +22,18 @@ func TestWhoLeaves(t *testing.T) {
 	for name, test := range map[string]struct {
 		stake  Stake
 		isLong bool
-		// These say whether it leaves an unheard node whose work the leader has kept, and has lost.
-		ifPending, ifLost bool
+		// These say whether it leaves an unheard node whose work the leader has kept, has lost, and has lost while
+		// another transaction has the lock.
+		ifPending, ifLost, ifBusy bool
 	}{
-		"read":        {WorkAtNode, false, true, true},
-		"long read":   {WorkAtNode, true, false, false},
-		"write":       {WorkAtLeader, false, true, true},
-		"long write":  {WorkAtLeader, true, false, true},
-		"transaction": {Transaction, false, false, true},
+		"read":        {WorkAtNode, false, true, true, true},
+		"long read":   {WorkAtNode, true, false, false, false},
+		"write":       {WorkAtLeader, false, true, true, false},
+		"long write":  {WorkAtLeader, true, false, true, false},
+		"transaction": {Transaction, false, false, true, true},
 	} {
 		for answer, want := range map[contact.Answer]bool{
-			{Heard: true}: false, {Pending: true}: test.ifPending, {}: test.ifLost,
+			{Heard: true}: false, {Pending: true}: test.ifPending, {}: test.ifLost, {Busy: true}: test.ifBusy,
 		} {
 			l, now := NewList(), time.Now()
 			r, elsewhere := &Request{Node: 1, Stake: test.stake}, &Request{Node: 2, Stake: test.stake}

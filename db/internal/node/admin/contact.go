@@ -21,5 +21,8 @@ func (c *caller) contact(ctx context.Context, term raft.Term, args []string) (*s
 	if failed != nil {
 		return nil, failed
 	}
-	return rows.Encode(contact.Answer{Heard: heard, Pending: !heard && c.session.MayHaveWorkAt(raft.ID(id))}), nil
+	if heard {
+		return rows.Encode(contact.Answer{Heard: true}), nil
+	}
+	return rows.Encode(c.session.WorkAt(raft.ID(id))), nil
 }

@@ -29,7 +29,7 @@ func (cl *Cluster) MeasureSilence(id raft.ID) (late time.Duration, isHeard bool)
 }
 
 // Hears reports whether a member answers this node, which leads in a term. It returns false only if a quorum has
-// confirmed the leadership afterwards, because a leader that is cut off itself hears nobody.
+// confirmed the leadership afterwards, because a leader that is cut off itself hears no member.
 func (cl *Cluster) Hears(ctx context.Context, term raft.Term, id raft.ID) (bool, *fault.Error) {
 	if id == cl.self.Node {
 		return true, nil

@@ -17,5 +17,5 @@ func (cl *Cluster) AnnounceStop() (revoke func()) {
 	return sync.OnceFunc(func() { cl.stops.Add(-1) })
 }
 
-// IsStopping reports whether this node is about to stop. It still serves, but nobody may count on it.
+// IsStopping reports whether this node is about to stop. It still serves, but counts as not ready.
 func (cl *Cluster) IsStopping() bool { return cl.stops.Load() > 0 }

@@ -3,29 +3,45 @@ package member
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/task"
 	"github.com/rsqld/rsqld/raft"
 )
 
-// HandOver gives the leadership of a stopping node to a ready voter, if there is one. It ends no transaction, and gives
-// up if the databases are not idle before ctx ends.
+// handOverPause is the time between two attempts of HandOver. It lets the writers run that an attempt has delayed.
+const handOverPause = 400 * time.Millisecond
+
+// HandOver gives the leadership of a stopping node to a ready voter. It ends no transaction, so it tries until the
+// databases are idle, no voter is ready or ctx ends.
 func (mg *Manager) HandOver(ctx context.Context) {
-	to := mg.readyVoter(ctx, mg.ownDamage())
-	if to == 0 {
-		return
+	for {
+		// Each attempt chooses again, but before it takes the locks: a silent voter delays the choice.
+		to := mg.readyVoter(ctx, mg.ownDamage())
+		if to == 0 {
+			return
+		}
+		err := mg.transferIfIdle(ctx, to)
+		if err == nil {
+			return
+		}
+		if !task.Sleep(ctx, mg.cluster.AnswerTimeout(handOverPause)) {
+			mg.log.Info("this node keeps its leadership until it closes", "err", err)
+			return
+		}
 	}
-	release, err := mg.stores.AwaitIdle(ctx)
-	if err == nil {
-		defer release()
-		bounded, cancel := mg.cluster.Bounded(context.WithoutCancel(ctx)) // a transfer cannot be called off
-		defer cancel()
-		err = mg.replica.Transfer(bounded, to)
-	}
+}
+
+func (mg *Manager) transferIfIdle(ctx context.Context, to raft.ID) error {
+	release, err := mg.stores.TryIdle(ctx)
 	if err != nil {
-		mg.log.Info("this node keeps its leadership until it closes", "err", err)
+		return err
 	}
+	defer release()
+	ctx, cancel := mg.cluster.Bounded(context.WithoutCancel(ctx)) // a transfer cannot be called off
+	defer cancel()
+	return mg.replica.Transfer(ctx, to)
 }
 
 // stopping returns those of some members that say that they are about to stop. A member that is not ready for another

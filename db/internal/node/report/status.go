@@ -55,7 +55,7 @@ func (rp *Reporter) isSuccessor() bool {
 }
 
 // stopping describes a node during its planned stop.
-const stopping = "is stopping"
+const stopping = "this node is stopping"
 
 // CheckReady returns an error unless this node has applied the recently committed entries, its log and its disk have
 // space, its clock is right, it knows a leader, it has its vote, its replication is not stuck, and it is not stopping.
@@ -65,7 +65,7 @@ func (rp *Reporter) CheckReady(ctx context.Context, lag, wait time.Duration) *fa
 		return &fault.Error{Class: sqlpb.Class_CLASS_STALE, Message: "not ready: " + fmt.Sprintf(format, args...)}
 	}
 	if rp.cluster.IsStopping() {
-		return notReady("this node %s", stopping)
+		return notReady(stopping)
 	}
 	if err := cmp.Or(rp.replica.Err(), rp.databases.Quarantined(), rp.engine.Damage()); err != nil {
 		return notReady("%v", err)

@@ -65,7 +65,7 @@ func (p *probe) check() {
 }
 
 // test sends a probe, and reports whether the earlier ones have been unanswered for too long. A client's kernel answers
-// even while its process is paused, but a member's does not. So a member gets more time if nobody waits for it.
+// even while its process is paused, but a member's does not. So a member gets more time if no writer waits.
 func (p *probe) test() (isLost, known bool) {
 	s := p.session
 	stream, isDirect := s.stream.(*transport.Conn)

@@ -3,11 +3,11 @@ package session
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/contact"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
@@ -76,21 +76,30 @@ func (s *Session) dropRelay() {
 	}
 }
 
-// MayHaveWorkAt reports whether the session's user may have a transaction or a write in its database at another member.
-// This node is the leader, so the member relays them here. The exception is a user who cannot write there, whose
+// WorkAt describes what the session's user could lose in its database by leaving a silent member. This node is the
+// leader, so the member relays transactions and writes here. The exception is a user who cannot write there, whose
 // transactions are snapshots of that member.
-func (s *Session) MayHaveWorkAt(member raft.ID) bool {
+func (s *Session) WorkAt(member raft.ID) (work contact.Answer) {
 	there := s.Account
 	there.Member = member
 	if role, err := s.server.access.Role(&there); err != nil || role < identity.RoleWrite {
-		return true
+		return contact.Answer{Pending: true}
 	}
-	return slices.ContainsFunc(s.server.open.all(), func(other *Session) bool {
-		if other.Peer != member || other.Account.Name != s.Account.Name || other.database.ID != s.database.ID {
-			return false
+	isLocked := s.store.HasLongHolder()
+	for _, other := range s.server.open.all() {
+		if other.Peer != member || other.database.ID != s.database.ID {
+			continue
 		}
-		other.mu.Lock()
-		defer other.mu.Unlock()
-		return other.transacting || other.running()
-	})
+		if s.store.HoldsLock(other) { // it loses the lock only to a writer that waits here, see probe
+			isLocked = false
+		}
+		if other.Account.Name == s.Account.Name {
+			other.mu.Lock()
+			work.Pending = work.Pending || other.transacting || other.running()
+			work.Busy = work.Busy || !other.transacting && other.running()
+			other.mu.Unlock()
+		}
+	}
+	work.Busy = work.Busy || isLocked
+	return work
 }

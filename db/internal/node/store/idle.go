@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/node/task"
@@ -36,6 +37,28 @@ func (sh *shared) hasLongJob(limit time.Duration) (has bool) {
 		has = has || time.Since(*begun.(*time.Time)) > limit
 	}
 	return has
+}
+
+// momentTime is the time within which most transactions release the write lock.
+const momentTime = 100 * time.Millisecond
+
+// HasLongHolder reports whether the holder of the write lock has had it for more than momentTime.
+func (st *Store) HasLongHolder() bool {
+	h := st.writeLock.currentHolder()
+	held, _ := st.writeLock.heldBy(h)
+	return h != nil && held > st.cluster.AnswerTimeout(momentTime)
+}
+
+// TryIdle is AwaitIdle for a caller that tries often. It delays writers at most for momentTime, and not at all while a
+// long transaction is open.
+func (ss *Stores) TryIdle(ctx context.Context) (release func(), err error) {
+	moment := ss.cluster.AnswerTimeout(momentTime)
+	if ss.hasLongJob(moment) || slices.ContainsFunc(ss.all(), (*Store).HasLongHolder) {
+		return nil, ErrNotIdle
+	}
+	ctx, cancel := context.WithTimeout(ctx, moment)
+	defer cancel()
+	return ss.AwaitIdle(ctx)
 }
 
 // AwaitIdle is Quiesce for a change that is not urgent. It ends no transaction, and gives up when it has delayed a writer for
