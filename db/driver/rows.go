@@ -1,7 +1,6 @@
 package driver
 
 import (
-	"bytes"
 	"database/sql"
 	"database/sql/driver"
 	"io"
@@ -168,10 +167,6 @@ func convert(declared string, value any, times TimeFormat) driver.Value {
 			if t, ok := unixTime(v); ok {
 				return t
 			}
-		}
-	case []byte:
-		if len(v) < fullFrame { // a caller that keeps it must not keep its whole frame
-			return bytes.Clone(v)
 		}
 	}
 	return value

@@ -8,6 +8,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // randomValue returns a random value, often an extreme one.
@@ -225,4 +227,30 @@ func BenchmarkDecodeRows(b *testing.B) {
 			b.Fatal(d.Err())
 		}
 	}
+}
+
+// BenchmarkDecodePage decodes a frame with 50 rows of 11 texts, as the driver does.
+func BenchmarkDecodePage(b *testing.B) {
+	const count, columns = 50, 11
+	rows := &sqlpb.Rows{Id: 1, Count: count}
+	for i := range count * columns {
+		rows.Packed = AppendText(rows.Packed, bytes.Repeat([]byte{byte(i)}, 100))
+	}
+	frame, row := &sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Rows{Rows: rows}}, make([]any, columns)
+	data, err := Marshal(nil, frame)
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.ReportAllocs()
+	for b.Loop() {
+		err := Unmarshal(data, frame)
+		d := NewRowDecoder(frame.GetRows().GetPacked(), columns, count)
+		for d.Next(row) {
+		}
+		if err != nil || d.Err() != nil {
+			b.Fatal(err, d.Err())
+		}
+		ReleaseBuffer(frame.GetRows().Packed)
+	}
+	b.ReportMetric(float64(b.Elapsed())/float64(b.N*count*columns), "ns/value")
 }

@@ -83,10 +83,7 @@ func (r *reader) progress() (stop bool) { return r.query != nil && r.query.tick(
 // take returns an idle connection or a new one, which the caller must put back. If none may be used now, it returns the
 // channel to wait for instead.
 func (c *connections) take() (found *reader, blocked <-chan struct{}, err error) {
-	c.source.Used()
-	c.mu.Lock()
-	found, blocked, err = c.takeIdle()
-	c.mu.Unlock()
+	found, blocked, err = c.takeOpen()
 	if found != nil || blocked != nil || err != nil {
 		return found, blocked, err
 	}
@@ -104,6 +101,14 @@ func (c *connections) take() (found *reader, blocked <-chan struct{}, err error)
 		return nil, nil, err
 	}
 	c.idle = append(c.idle, found)
+	return c.takeIdle()
+}
+
+// takeOpen is take, but returns nothing instead of opening a connection.
+func (c *connections) takeOpen() (found *reader, blocked <-chan struct{}, err error) {
+	c.source.Used()
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	return c.takeIdle()
 }
 

@@ -23,12 +23,14 @@ type lastCore struct {
 	isWithheld bool
 }
 
-// BeginWrite takes the last core from the reads, until quietTime after EndWrite. It does not wait.
+// BeginWrite takes the last core from first pages until EndWrite, and from longer reads for quietTime more. It does not
+// wait.
 func (l *Limits) BeginWrite() {
 	c := &l.lastCore
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.writes++
+	l.computing.Withhold(c.turns)
 	if !c.isWithheld {
 		c.isWithheld = true
 		l.Turns.Withhold(c.turns)
@@ -43,6 +45,9 @@ func (l *Limits) EndWrite() {
 	defer c.mu.Unlock()
 	c.writes--
 	c.wrote = time.Now()
+	if c.writes == 0 {
+		l.computing.Withhold(0)
+	}
 }
 
 // lendLastCore gives the last core to the reads if the node has been quiet. Each turn calls it, so it needs no timer.

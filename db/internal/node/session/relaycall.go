@@ -16,6 +16,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/node/task"
 	"github.com/rsqld/rsqld/db/internal/usage"
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -125,6 +126,7 @@ func (c *relayCall) run(ctx context.Context, leader raft.ID) *fault.Error {
 		c.setForwarding(true)
 		final, failed := c.forward(ctx, answer)
 		c.setForwarding(false)
+		wire.ReleaseBuffer(answer.GetRows().GetPacked()) // every stream copies the rows that it sends
 		if failed != nil || final {
 			return failed
 		}
