@@ -20,6 +20,8 @@ type generator struct {
 	seed   uint64
 	key    [2]uint64
 	chacha rand.ChaCha8
+	// nextTick is the earliest time of the next uuid7. A seed resets it, so that no entry depends on an earlier one.
+	nextTick uint64
 	// random and randomblob are the SQL functions, whose addresses SQLite has.
 	random, randomblob functionCall
 }
@@ -47,12 +49,14 @@ func (c *Conn) installRandom() error {
 // words of key, seed and a zero, in little-endian order. The numbers are unpredictable while the key is secret. A new
 // connection takes all 32 bytes from crypto/rand.
 func (c *Conn) SeedChaCha8(key [2]uint64, seed uint64) {
-	c.generator.mode, c.generator.key, c.generator.seed = keyed, key, seed
+	c.generator.mode, c.generator.key, c.generator.seed, c.generator.nextTick = keyed, key, seed, 0
 }
 
 // SeedRandom makes random() and randomblob() return the numbers of splitmix64, as the execution versions up to 4
 // require. Each of them reveals all others.
-func (c *Conn) SeedRandom(seed uint64) { c.generator.mode, c.generator.seed = predictable, seed }
+func (c *Conn) SeedRandom(seed uint64) {
+	c.generator.mode, c.generator.seed, c.generator.nextTick = predictable, seed, 0
+}
 
 func (g *generator) next() uint64 {
 	if g.mode == predictable {

@@ -8,16 +8,16 @@ import (
 func TestDefaultsWithMissingFunctions(t *testing.T) {
 	o := newOperator(t, 0)
 	dump := writeFile(t, t.TempDir(), "dump.sql", `PRAGMA foreign_keys=OFF; BEGIN TRANSACTION;
-		CREATE TABLE t(id DEFAULT (uuid4()), a DEFAULT (hex(randomblob(4))), b DEFAULT 'f()', c DEFAULT "g()",
+		CREATE TABLE t(id DEFAULT (ulid()), a DEFAULT (hex(randomblob(4))), b DEFAULT 'f()', c DEFAULT "g()",
 			d DEFAULT (vector32('[1]')));
 		INSERT INTO t VALUES(1,2,3,4,5); COMMIT;`)
 	for _, command := range []string{"sql -f ", "restore --yes "} {
 		_, told := o.must(command + dump)
-		if strings.Count(told, "warning:") != 1 || !strings.Contains(told, `"id": no such function: uuid4`) {
+		if strings.Count(told, "warning:") != 1 || !strings.Contains(told, `"id": no such function: ulid`) {
 			t.Errorf("%s: %s", command, told)
 		}
 		o.must(`sql -c "insert into t(id) values (2)"`)
-		o.fails(`sql -c "insert into t(a) values (2)"`, exitFailed, "uuid4")
+		o.fails(`sql -c "insert into t(a) values (2)"`, exitFailed, "ulid")
 	}
 }
 

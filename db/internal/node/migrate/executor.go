@@ -48,7 +48,7 @@ type meter struct {
 func openExecutor(path string) (*executor, error) {
 	x := &executor{clock: sqlite.NewClock()}
 	o := sqlite.WriterOptions(x.clock)
-	o.NoVectors = true
+	o.NoVectors, o.NoUUIDs = true, true
 	o.Limits = append(o.Limits, sqlite.LimitValue{Limit: sqlite.LimitLikePatternLength, Value: maxPatternBytes})
 	o.Pragmas = append(o.Pragmas, sqlite.Pragma{Name: "synchronous", Value: "OFF"}, sqlite.Pragma{Name: "wal_autocheckpoint", Value: "1000"})
 	var err error
