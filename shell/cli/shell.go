@@ -74,7 +74,8 @@ func (e *Environment) newShell(client repl.Client, options repl.Options) (*repl.
 func (e *Environment) interact(ctx context.Context, shell *repl.Shell) error {
 	history, err := repl.OpenHistory(e.historyPath())
 	if err != nil {
-		return err
+		fmt.Fprintf(e.Stderr, "warning: the history of this session is not saved: %v\n", err)
+		history = new(repl.History)
 	}
 	if err := runStartFile(ctx, shell); err != nil {
 		return err

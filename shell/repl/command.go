@@ -68,7 +68,7 @@ func isCommand(line string) bool {
 func (s *Shell) dot(ctx context.Context, name string, number int, line string) error {
 	line = strings.TrimSpace(line)
 	before := s.failures
-	if err := s.runDot(ctx, name, number, line); err != nil || s.failures == before {
+	if err := s.runDot(ctx, name, number, line, s.dispatch); err != nil || s.failures == before {
 		return err
 	}
 	if command, _, err := s.findCommand(line); err != nil || command.Name != ".use" {
@@ -79,7 +79,9 @@ func (s *Shell) dot(ctx context.Context, name string, number int, line string) e
 }
 
 // runDot runs a dot command and prints its error.
-func (s *Shell) runDot(ctx context.Context, name string, number int, line string) error {
+func (s *Shell) runDot(
+	ctx context.Context, name string, number int, line string, dispatch func(context.Context, string) error,
+) error {
 	s.printSource(line)
 	line, wantsRecords := cutQueryTerminator(line)
 	if wantsRecords {
@@ -90,7 +92,7 @@ func (s *Shell) runDot(ctx context.Context, name string, number int, line string
 	if err != nil {
 		return s.fail(Statement{Line: number}, name, err)
 	}
-	err = s.runFlushed(ctx, func(ctx context.Context) error { return s.dispatch(ctx, line) })
+	err = s.runFlushed(ctx, func(ctx context.Context) error { return dispatch(ctx, line) })
 	if once != nil && s.once == once {
 		err = s.endOnce(err)
 	}

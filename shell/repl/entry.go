@@ -78,7 +78,7 @@ func (s *Shell) runSteps(ctx context.Context, steps []step) (rest []step, err er
 		case s.interrupted(ctx):
 			return steps, errInterrupted
 		case next.isCommand:
-			err = s.runDot(ctx, "", 0, next.Text)
+			err = s.runDot(ctx, "", 0, next.Text, s.dispatchTyped)
 		default:
 			err = s.run(ctx, "", next.Statement)
 		}

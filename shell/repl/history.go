@@ -23,7 +23,7 @@ const historyFormat = "rsqld-history 1"
 
 // History contains the statements and commands that the user typed, the oldest first. An entry may have several lines.
 // The file contains each entry as a quoted Go string on one line. Only its owner can read it. Several shells may append
-// to one file.
+// to one file. The zero value keeps its entries in memory.
 type History struct {
 	path    string
 	entries []string
@@ -57,7 +57,7 @@ func OpenHistory(path string) (*History, error) {
 // Entries returns the entries, the oldest first. The caller must not modify them.
 func (h *History) Entries() []string { return h.entries }
 
-// Add adds an entry, unless it equals the previous one or is too long.
+// Add adds an entry, unless it equals the previous one or is too long. After an error, the history continues in memory.
 func (h *History) Add(entry string) error {
 	entry = strings.TrimSpace(entry)
 	if entry == "" || len(entry) > historyBytes || len(h.entries) > 0 && h.entries[len(h.entries)-1] == entry {
@@ -67,15 +67,20 @@ func (h *History) Add(entry string) error {
 	if h.path == "" {
 		return nil
 	}
-	file, err := os.OpenFile(h.path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
-	if err != nil {
-		return fmt.Errorf("writing the history: %w", err)
-	}
-	_, err = file.WriteString(strconv.Quote(entry) + "\n")
-	if err = errors.Join(err, file.Close()); err != nil {
-		return fmt.Errorf("writing the history: %w", err)
+	if err := h.write(entry); err != nil {
+		h.path = ""
+		return fmt.Errorf("writing the history: %w; it is not saved from now on", err)
 	}
 	return nil
+}
+
+func (h *History) write(entry string) error {
+	file, err := os.OpenFile(h.path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = file.WriteString(strconv.Quote(entry) + "\n")
+	return errors.Join(err, file.Close())
 }
 
 func (h *History) keep(entry string) {
@@ -86,18 +91,17 @@ func (h *History) keep(entry string) {
 }
 
 // read reads a history file and returns the number of its lines. It skips invalid lines, such as one that a crash
-// truncated.
+// truncated. A file that its user has emptied has no header.
 func (h *History) read(r io.Reader) (lines int, err error) {
 	scanner := bufio.NewScanner(r)
 	scanner.Buffer(nil, 8*historyBytes)
-	if scanner.Scan() && scanner.Text() != historyFormat {
-		return 0, fmt.Errorf("the file begins with %.40q instead of %q: rename or delete it",
-			scanner.Text(), historyFormat)
-	}
-	for scanner.Scan() {
-		lines++
-		if entry, err := strconv.Unquote(scanner.Text()); err == nil {
+	for ; scanner.Scan(); lines++ {
+		switch entry, err := strconv.Unquote(scanner.Text()); {
+		case err == nil:
 			h.keep(entry)
+		case lines == 0 && scanner.Text() != historyFormat && scanner.Text() != "":
+			return 0, fmt.Errorf("the file begins with %.40q instead of %q: rename or delete it",
+				scanner.Text(), historyFormat)
 		}
 	}
 	return lines, scanner.Err()

@@ -91,3 +91,21 @@ func TestHistoryDamaged(t *testing.T) {
 		t.Errorf("the foreign file is now %q, %v", content, err)
 	}
 }
+
+func TestHistoryEmptied(t *testing.T) {
+	for _, content := range []string{"", "\n"} {
+		path := writeFile(t, t.TempDir(), "history", content)
+		remember(t, openHistory(t, path), "a")
+		if got := openHistory(t, path).Entries(); !reflect.DeepEqual(got, []string{"a"}) {
+			t.Errorf("after %q, the history is %q", content, got)
+		}
+	}
+}
+
+// A file that cannot be written is reported once.
+func TestHistoryUnwritable(t *testing.T) {
+	h := &History{path: t.TempDir()}
+	if first, second := h.Add("a"), h.Add("b"); first == nil || second != nil || len(h.Entries()) != 2 {
+		t.Errorf("the errors are %v and %v, and the entries %q", first, second, h.Entries())
+	}
+}

@@ -203,3 +203,15 @@ func (x *tmux) run(args ...string) string {
 	}
 	return string(out)
 }
+
+// The user of the container image cannot create files in its home directory.
+func TestShellWithoutHome(t *testing.T) {
+	t.Parallel()
+	command := exec.Command(Binary, "demo", "1")
+	command.Env = []string{"HOME=/proc", "TMPDIR=" + t.TempDir(), "TERM=xterm"} // not even root can write there
+	s := terminal.Start(t, command, 200)
+	s.Await("the warning", "is not saved")
+	s.Await("the start", atPrompt)
+	s.Send("select 6000 + 7;\r")
+	s.Await("the result", "6007")
+}
