@@ -34,6 +34,8 @@ type buffers struct {
 	limit  int
 	wait   time.Duration // maximum time that a request waits for others to end
 	memory *memory.Account
+	// overdraft is for the sessions that have a write lock.
+	overdraft memory.Overdraft
 
 	mu   sync.Mutex     // guards the fields below
 	by   map[string]int // bytes by user

@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -18,7 +19,12 @@ type Guest struct {
 	user     string   // empty until Admit has succeeded
 	place    place
 	frame    int          // size of the last frame if FrameBytes has not returned it; owned by the receiver
-	held     atomic.Int64 // bytes that Free has not released
+	held     atomic.Int64 // bytes that Free has not released, except overdrawn ones
+	// holdsLock is the argument of SetHoldsLock.
+	holdsLock atomic.Bool
+
+	mu        sync.Mutex // guards overdrawn
+	overdrawn int        // bytes from the overdraft that Free has not released
 }
 
 // Guest returns the limits for a new session. remote is the address of its client. The caller calls Leave when the
@@ -95,6 +101,9 @@ func (g *Guest) FrameBytes() int {
 // Hold takes memory from the user's limit (Limits.UserBytes) for an answer, until Free. It waits while other requests of
 // the user use too much. The error wraps ErrBuffers or is that of the context.
 func (g *Guest) Hold(ctx context.Context, bytes int) error {
+	if g.holdsLock.Load() && g.holdAtOnce(bytes) {
+		return nil
+	}
 	err := g.endpoint.buffers.acquireMore(ctx, g.user, int(g.held.Load()), bytes)
 	if err == nil {
 		g.held.Add(int64(bytes))
@@ -102,9 +111,37 @@ func (g *Guest) Hold(ctx context.Context, bytes int) error {
 	return err
 }
 
+// SetHoldsLock tells whether the session has a transaction for which other writers may wait. Hold and HoldFrame then
+// use an overdraft instead of waiting for the memory of these writers.
+func (g *Guest) SetHoldsLock(holds bool) { g.holdsLock.Store(holds) }
+
+// holdAtOnce takes memory that is free, or else from the overdraft, and reports whether there was enough.
+func (g *Guest) holdAtOnce(bytes int) bool {
+	b := &g.endpoint.buffers
+	if _, refused := b.try(g.user, bytes); refused == nil {
+		g.held.Add(int64(bytes))
+		return true
+	}
+	if !b.overdraft.Take(bytes, b.used()+g.endpoint.texts.used()-int(g.held.Load())) {
+		return false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.overdrawn += bytes
+	return true
+}
+
 // Free releases memory that Hold or HoldFrame has taken.
 func (g *Guest) Free(bytes int) {
-	if bytes > 0 {
+	if bytes <= 0 {
+		return
+	}
+	g.mu.Lock()
+	repaid := min(bytes, g.overdrawn)
+	g.overdrawn -= repaid
+	g.mu.Unlock()
+	g.endpoint.buffers.overdraft.Free(repaid)
+	if bytes -= repaid; bytes > 0 {
 		g.held.Add(-int64(bytes))
 		g.endpoint.buffers.release(g.user, bytes)
 	}

@@ -42,10 +42,18 @@ func (o TxOptions) withLock(lock TxLock) TxOptions {
 // isAdaptable reports whether the setting sql.transactions=always-concurrent makes the transaction concurrent.
 func (o TxOptions) isAdaptable() bool { return !o.ReadOnly && (!o.Exclusive || o.standIn) }
 
+// isPlain reports whether the options leave the kind of the transaction to the setting sql.transactions.
+func (o TxOptions) isPlain() bool {
+	return !o.ReadOnly && !o.Immediate && !o.Concurrent && !o.Exclusive
+}
+
 // noteBegun learns the setting of the database from the answer to a Begin.
 func (c *Conn) noteBegun(o *TxOptions, done *sqlpb.Done) {
 	if o.isAdaptable() {
 		c.connector.writers.adapts.Store(done.GetAdapted())
+	}
+	if o.isPlain() {
+		c.connector.writers.plainOverlaps.Store(!done.GetExclusive())
 	}
 }
 

@@ -80,9 +80,13 @@ func (c *Conn) beginRecorded(ctx context.Context, o TxOptions) error {
 	return err
 }
 
-// keepsLock reports whether the transaction is known to be exclusive. One of the cluster's default kind is not.
+// keepsLock reports whether the transaction is taken for exclusive. A plain one is only in a session that waits, such
+// as a proxy's: other programs choose by Config.TxLock whether the order is worth a lower rate of transactions.
 func (j *journal) keepsLock() bool {
 	o := j.options
+	if o.isPlain() {
+		return j.conn.waits && !j.conn.connector.writers.plainOverlaps.Load()
+	}
 	return !o.ReadOnly && (o.Exclusive || o.Immediate) && !(o.isAdaptable() && j.conn.connector.writers.adapts.Load())
 }
 
@@ -149,7 +153,7 @@ func (j *journal) execute(ctx context.Context, request packedRequest) (*Results,
 	if j.options.lazy {
 		return j.executeLazily(ctx, request)
 	}
-	takesLock := !j.hasQueued
+	takesLock := !j.hasQueued && len(j.entries) == 0 // with the lock, it would wait for writers that wait for it
 	if takesLock {
 		j.awaitTurn(ctx, request.needsLock())
 	}
@@ -213,11 +217,12 @@ func (j *journal) keep(ctx context.Context, f func() error) error {
 	if !j.repeats {
 		return f()
 	}
-	var err error // of the last call of f, which the program receives in place of that of a repetition
+	var err error    // of the last call of f, which the program receives in place of that of a repetition
+	var failed error // of the last repetition
 	_ = j.persist(ctx, func() error {
 		if err != nil {
 			lost, values := c.tx, c.values
-			if failed := j.repeat(ctx); failed != nil {
+			if failed = j.repeat(ctx); failed != nil {
 				c.closeStream()
 				if c.tx, c.values = lost, values; lost.state == TxOpen && lost.unused == nil {
 					c.tx.state = TxFailed
@@ -230,6 +235,9 @@ func (j *journal) keep(ctx context.Context, f func() error) error {
 		err = f()
 		return err
 	})
+	if report := c.connector.config.RepeatFailed; failed != nil && report != nil {
+		report(failed)
+	}
 	return err
 }
 

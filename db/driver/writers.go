@@ -27,6 +27,9 @@ type writerQueue struct {
 	// adapts reports that sql.transactions was always-concurrent when the newest adaptable transaction began. Such
 	// transactions then take no turn, so that they overlap.
 	adapts atomic.Bool
+	// plainOverlaps reports that the node has not called the newest plain transaction exclusive, which nodes before
+	// 0.7.0 never do. Such transactions then take no turn.
+	plainOverlaps atomic.Bool
 	// immediates counts the immediate transactions that have begun.
 	immediates atomic.Uint64
 

@@ -155,6 +155,7 @@ var jsonBody = bodies{types: []string{"application/json", "text/plain", ""}, max
 // streamRoutes registers the paths at which libSQL clients execute SQL. It adds the sessions to the options.
 func (a *API) streamRoutes(o hrana.Options) {
 	o.Session, o.User, o.Database, o.Hold, o.Logger = a.session, userOf, databaseOf, holdAnswer, a.log
+	o.NoteLock = noteLockHolder
 	a.libsql = hrana.New(o)
 	for _, path := range []string{"/v1/execute", "/v1/batch", "/v2/pipeline", "/v3/pipeline", "/v3/cursor"} {
 		a.mux.Handle("POST "+path, hrana.KeepIndex(a.requireUser(a.libsql, jsonBody)))

@@ -7,26 +7,39 @@ import (
 	"net/http"
 	"sync/atomic"
 	"time"
+
+	budget "github.com/rsqld/rsqld/db/memory"
 )
 
 const (
 	// smallText is the size in bytes up to which the body and the answer of a request are not counted. The number of sessions
 	// limits their memory.
 	smallText = 64 << 10
-	// memoryStep is the minimum number of bytes that a growing text takes at once.
+	// memoryStep is the maximum number of bytes that a growing text takes in advance.
 	memoryStep = 1 << 20
 	// A request that has memory waits for more at most memoryWaits times for memoryWait.
 	memoryWait  = 300 * time.Millisecond
 	memoryWaits = 33
 )
 
+// sharedMemory describes the memory of all requests.
+type sharedMemory struct {
+	// working is the number of requests that have memory and do not wait for more.
+	working atomic.Int64
+	// held is the number of bytes that requests have from the backend.
+	held      atomic.Int64
+	overdraft budget.Overdraft
+}
+
 // memory is the memory of a request for its body and for an answer that is complete before it is sent.
 type memory struct {
+	all          *sharedMemory
 	node         backend
 	client       string
-	body, answer int           // bytes that are taken
-	working      *atomic.Int64 // see sessions
-	exhausted    bool          // the request does not wait again
+	body, answer int  // bytes that are taken
+	overdrawn    int  // the part of them that is from the overdraft
+	holdsLock    bool // other requests may wait for the transaction of this one
+	exhausted    bool // the request does not wait again
 }
 
 // cover takes memory for a text of a size in bytes. taken is a field of m.
@@ -34,7 +47,7 @@ func (m *memory) cover(ctx context.Context, taken *int, size int) error {
 	if size <= max(*taken, smallText) {
 		return nil
 	}
-	more := max(size-*taken, memoryStep)
+	more := max(size-*taken, min(*taken/2, memoryStep))
 	if m.exhausted = m.exhausted || m.hold(ctx, more) != nil; m.exhausted {
 		return refuse(http.StatusTooManyRequests, "TOO_MANY_REQUESTS",
 			"the requests and answers of this user, or of all users, need too much memory (limits user_bytes and --memory): send fewer large ones at a time")
@@ -47,29 +60,58 @@ func (m *memory) cover(ctx context.Context, taken *int, size int) error {
 // itself, or for requests that wait for it.
 func (m *memory) hold(ctx context.Context, bytes int) (err error) {
 	if m.body+m.answer == 0 {
-		if err = m.node.HoldMemory(ctx, m.client, bytes); err == nil {
-			m.working.Add(1)
+		if err = m.take(ctx, bytes); err == nil {
+			m.all.working.Add(1)
 		}
 		return err
 	}
-	m.working.Add(-1)
-	defer m.working.Add(1)
+	m.all.working.Add(-1)
+	defer m.all.working.Add(1)
 	for range memoryWaits {
 		bounded, cancel := context.WithTimeout(ctx, memoryWait)
-		err = m.node.HoldMemory(bounded, m.client, bytes)
+		err = m.take(bounded, bytes)
 		cancel()
-		if !errors.Is(err, context.DeadlineExceeded) || m.working.Load() == 0 {
+		if !errors.Is(err, context.DeadlineExceeded) || m.all.working.Load() == 0 {
 			break
 		}
 	}
 	return err
 }
 
+// take takes memory from the backend. The holder of a lock uses the overdraft instead of waiting.
+func (m *memory) take(ctx context.Context, bytes int) error {
+	if m.holdsLock {
+		ended, cancel := context.WithCancel(ctx)
+		cancel() // the backend then grants only memory that is free
+		if m.await(ended, bytes) == nil {
+			return nil
+		}
+		if m.all.overdraft.Take(bytes, int(m.all.held.Load())-m.held()) {
+			m.overdrawn += bytes
+			return nil
+		}
+	}
+	return m.await(ctx, bytes)
+}
+
+func (m *memory) await(ctx context.Context, bytes int) error {
+	err := m.node.HoldMemory(ctx, m.client, bytes)
+	if err == nil {
+		m.all.held.Add(int64(bytes))
+	}
+	return err
+}
+
+// held returns the number of bytes that the request has from the backend.
+func (m *memory) held() int { return m.body + m.answer - m.overdrawn }
+
 // free releases the memory at the end of the request.
 func (m *memory) free() {
-	if taken := m.body + m.answer; taken > 0 {
-		m.node.FreeMemory(m.client, taken)
-		m.working.Add(-1)
+	if m.body+m.answer > 0 {
+		m.node.FreeMemory(m.client, m.held())
+		m.all.held.Add(-int64(m.held()))
+		m.all.overdraft.Free(m.overdrawn)
+		m.all.working.Add(-1)
 	}
 }
 

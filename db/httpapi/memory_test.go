@@ -5,11 +5,13 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/httpapi"
+	"github.com/rsqld/rsqld/testcluster/whole"
 	"github.com/rsqld/rsqld/transport"
 )
 
@@ -36,7 +38,7 @@ func TestMemory(t *testing.T) {
 		})
 		return fmt.Sprint(answer.StatusCode, " ", text)
 	}
-	large := strings.Repeat(" ", 200_000)
+	large := strings.Repeat(" ", 600_000)
 	first := make(chan string)
 	go func() { first <- post("/first", large, len(large)) }()
 	<-received
@@ -61,4 +63,46 @@ func TestMemory(t *testing.T) {
 	if got := post("/next", large, len(large)); got != "200 " {
 		t.Errorf("a body after the first request has ended: %s", got)
 	}
+}
+
+// The holder of the lock sends and receives large values while the writers that wait for it have all the memory.
+func TestHolderHasMemory(t *testing.T) {
+	o := whole.Options{Nodes: 1, Configure: func(_ int, c *db.Config) { c.Limits.UserBytes = 1 << 20 }}
+	atNodeAndProxy(t, o, func(c *whole.Cluster, a *application) {
+		insert := func(a *application, bytes int) {
+			const request = `{"type":"execute","stmt":{"sql":"insert into t select 1 where ? is null",
+				"args":[{"type":"text","value":%q}]}}`
+			if code := a.request(fmt.Sprintf(request, strings.Repeat("x", bytes))); code != "" {
+				c.Errorf("an insert of %d bytes: %s", bytes, code)
+			}
+		}
+		a.must("begin", "insert into t values(1)")
+		var waiters sync.WaitGroup
+		for range 20 { // the proxy has room for 18
+			waiters.Go(func() {
+				waiter := a.another()
+				waiter.must("begin")
+				insert(waiter, 500_000)
+				waiter.must("rollback")
+			})
+		}
+		time.Sleep(time.Second)
+		insert(a, 600_000)
+		a.must("select hex(zeroblob(300000))", "commit")
+		waiters.Wait()
+		expectStored(c, 1)
+	})
+}
+
+// Bodies that fit into the limit together do not wait for each other.
+func TestBodyCountsItsSize(t *testing.T) {
+	s := serve(t, db.Config{Limits: transport.Limits{UserBytes: 1 << 20}}, httpapi.Options{})
+	token, body := s.control("user", "add", "shop"), strings.Repeat(" ", 70_000)
+	s.api.RequireUser("/nest/", func(w http.ResponseWriter, r *http.Request) {
+		if path := r.URL.Path; strings.Count(path, "x") < 12 {
+			answer, _ := s.send("POST", path+"x", with(token, body, "Content-Type", "application/json"))
+			w.WriteHeader(answer.StatusCode)
+		}
+	})
+	s.expect("POST", "/nest/", with(token, body, "Content-Type", "application/json"), http.StatusOK, "")
 }

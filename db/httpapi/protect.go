@@ -126,6 +126,7 @@ func (b bodies) check(r *http.Request) error {
 // requireUser returns a handler for users. It opens the session of the user before next reads the body, so that only users can
 // make the node store large bodies.
 func (a *API) requireUser(next http.Handler, accepted bodies) http.Handler {
+	streams, hasStreams := next.(interface{ HoldsLock(*http.Request) bool })
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := accepted.check(r); err != nil {
 			writeError(w, err)
@@ -137,11 +138,14 @@ func (a *API) requireUser(next http.Handler, accepted bodies) http.Handler {
 			return
 		}
 		defer opened.close()
+		r = r.WithContext(context.WithValue(r.Context(), sessionKey{}, opened))
+		if hasStreams && (r.ContentLength < 0 || r.ContentLength > smallText) {
+			opened.memory.holdsLock = streams.HoldsLock(r)
+		}
 		if err := opened.memory.cover(r.Context(), &opened.memory.body, int(min(r.ContentLength, MaxBodyBytes))); err != nil {
 			writeError(w, err)
 			return
 		}
-		r = r.WithContext(context.WithValue(r.Context(), sessionKey{}, opened))
 		if err := a.checkUnselected(r, opened.database); err != nil {
 			writeError(w, err)
 			return

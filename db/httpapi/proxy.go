@@ -31,10 +31,15 @@ type ProxyOptions struct {
 	Wait time.Duration
 	// Memory is the memory of the process in bytes. The default is a quarter of the machine or container.
 	Memory int64
-	// Fingerprint is the last field but two of any token of the cluster. With it, the proxy recognizes the nodes for
-	// clients that send only the secret of their token.
+	// Fingerprint is the cluster's fingerprint, or the token of any user, which contains it. With it, the proxy
+	// recognizes the nodes for clients that send only the secret of their token.
 	Fingerprint string
-	// Logger receives changes of state. By default they are discarded.
+	// RequireDatabase refuses requests that select no database, as [Options.RequireDatabase] does at a node.
+	RequireDatabase bool
+	// NoReplay makes a transaction fail when it loses its node or its leader. By default, the proxy turns
+	// [driver.Config.RepeatTransactions] on.
+	NoReplay bool
+	// Logger receives outages, failovers and failed replays. By default they are discarded.
 	Logger *slog.Logger
 }
 
@@ -45,7 +50,10 @@ type ProxyOptions struct {
 //
 // Unless cluster chooses other nodes, the sessions follow the leader.
 func NewProxy(cluster driver.Config, o ProxyOptions) (*API, error) {
-	o.Fingerprint = strings.TrimSpace(o.Fingerprint)
+	var err error
+	if o.Fingerprint, err = fingerprintIn(strings.TrimSpace(o.Fingerprint)); err != nil {
+		return nil, err
+	}
 	if err := o.check(cluster); err != nil {
 		return nil, err
 	}
@@ -57,14 +65,29 @@ func NewProxy(cluster driver.Config, o ProxyOptions) (*API, error) {
 	p := &proxy{options: o, config: cluster, newConnector: driver.NewConnector, checks: newCheckTransport()}
 	b := budget.New(cmp.Or(o.Memory, budget.Default()))
 	p.texts.size, p.rows.size = b.Capacity(), b.Limit()/4
-	p.config.RepeatTransactions, p.config.ReserveRows, p.config.Client = true, p.reserveRows, "proxy"
+	p.config.RepeatTransactions, p.config.ReserveRows, p.config.Client = !o.NoReplay, p.reserveRows, "proxy"
+	p.config.RepeatFailed = func(err error) { o.Logger.Warn("the replay of a transaction has failed", "err", err) }
 
 	a := &API{backend: p, log: o.Logger, mux: http.NewServeMux()}
+	a.options.RequireDatabase = o.RequireDatabase
 	a.sessions.node, a.sessions.proxy = p, p
 	a.proxyRoutes(int(b.Limit() / 16))
 	protected, err := a.protect(a.mux)
 	a.handler = a.refuseWebPages(protected)
 	return a, err
+}
+
+// fingerprintIn returns the fingerprint in a user's token. A text without the fields of a token is returned unchanged.
+func fingerprintIn(text string) (string, error) {
+	if !strings.Contains(text, "_") {
+		return text, nil
+	}
+	token, err := identity.ParseUserToken(text)
+	if err != nil {
+		return "", fmt.Errorf("the token that is given as the fingerprint: %w", err)
+	}
+	fields := strings.Split(token.String(), "_")
+	return fields[len(fields)-3], nil // the secret and a checksum follow it
 }
 
 func (o ProxyOptions) check(cluster driver.Config) error {
@@ -131,6 +154,20 @@ type proxy struct {
 	recent atomic.Pointer[driver.Connector]
 	// isCutOff reports that the newest session has found no node.
 	isCutOff atomic.Bool
+	// leader is the id of the leader that the newest request has seen, or 0.
+	leader atomic.Uint64
+	bound  boundTokens
+}
+
+// noteLeader logs a failover if a session knows another leader than the session before it.
+func (p *proxy) noteLeader(conn *driver.Conn) {
+	leader := conn.Leader()
+	if leader == 0 || leader == p.leader.Load() || !conn.Connected() {
+		return
+	}
+	if previous := p.leader.Swap(leader); previous != 0 && previous != leader {
+		p.options.Logger.Info("the cluster has a new leader", "leader", leader, "previous", previous)
+	}
 }
 
 // Address is empty, because a proxy has no name.
@@ -172,10 +209,14 @@ func (p *proxy) open(ctx context.Context, connector *driver.Connector) (*driver.
 	switch {
 	case err == nil:
 		p.recent.Store(connector)
+		p.noteLeader(conn)
 		if p.isCutOff.Swap(false) {
 			p.options.Logger.Info("the proxy reaches the cluster again")
 		}
 		return conn, nil
+	case errors.Is(err, identity.ErrUntrusted) && p.options.Fingerprint != "":
+		err = refuse(http.StatusUnauthorized, "UNAUTHORIZED",
+			"%v; if the CA was rotated, restart the proxy with a new token as its --fingerprint", err)
 	case errors.Is(err, identity.ErrUntrusted):
 		err = refuse(http.StatusUnauthorized, "UNAUTHORIZED", "%v", err)
 	case driver.IsOutage(err) && !errors.Is(err, driver.ErrBusy):

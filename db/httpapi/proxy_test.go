@@ -26,9 +26,9 @@ type application struct {
 	token, stream string
 }
 
-func (a *application) send(method, path, body string) *httptest.ResponseRecorder {
+func (a *application) send(method, path, body string, headers ...string) *httptest.ResponseRecorder {
 	r, w := httptest.NewRequest(method, "http://localhost"+path, nil), httptest.NewRecorder()
-	with(a.token, body)(r)
+	with(a.token, body, headers...)(r)
 	a.api.ServeHTTP(w, r)
 	return w
 }
@@ -343,7 +343,9 @@ func TestProxyRefusals(t *testing.T) {
 	fields := strings.Split(writer, "_")
 	short := func(r *http.Request) { r.SetBasicAuth("w", fields[3]) }
 	proxyOf(s, httpapi.ProxyOptions{}).expect("GET", "/db/query?q=select+7", short, 401, "--fingerprint")
-	for _, given := range []string{fields[2], fields[2] + " \r"} {
+	proxyOf(s, httpapi.ProxyOptions{Fingerprint: foreign}).
+		expect("GET", "/db/query?q=select+7", short, 401, "--fingerprint")
+	for _, given := range []string{fields[2], fields[2] + " \r", reader} {
 		proxyOf(s, httpapi.ProxyOptions{Fingerprint: given}).expect("GET", "/db/query?q=select+7", short, 200, "[[7]]")
 	}
 }

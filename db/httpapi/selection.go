@@ -113,7 +113,7 @@ func (a *API) checkUnselected(r *http.Request, database string) error {
 	if label == "" && !a.options.RequireDatabase {
 		return nil
 	}
-	if user, err := a.account(r); err != nil || user.Database != "" { // the token may select default
+	if isBound, err := a.isBound(r); err != nil || isBound { // the token may select default
 		return err
 	}
 	const advice = "use the token of a bound user, or send the header x-namespace"
@@ -129,6 +129,19 @@ func (a *API) checkUnselected(r *http.Request, database string) error {
 		a.log.Warn("an HTTP request uses the database default", "host", r.Host, "reason", doubt)
 	}
 	return nil
+}
+
+// isBound reports whether the user of a request is bound to a database.
+func (a *API) isBound(r *http.Request) (bool, error) {
+	p := a.sessions.proxy
+	if p != nil && p.bound.has(userOf(r)) {
+		return true, nil
+	}
+	user, err := a.account(r)
+	if p != nil && user.Database != "" {
+		p.bound.add(userOf(r))
+	}
+	return user.Database != "", err
 }
 
 // databaseLikeHost returns the first label of the Host header if this node has a database with that name, other than default.

@@ -5,12 +5,12 @@ import (
 	"container/list"
 	"context"
 	"encoding/hex"
+	"errors"
 	"net"
 	"net/http"
 	"net/netip"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
@@ -26,6 +26,9 @@ const (
 	maxIdleTotal = 1024
 	// resetTime bounds the preparation of a session for its next request.
 	resetTime = 2 * time.Second
+	// After a proxy has closed idle sessions, it tries a full node for roomTime, with pauses of roomPause.
+	roomTime  = time.Second
+	roomPause = 50 * time.Millisecond
 )
 
 var errClosed = refuse(http.StatusServiceUnavailable, "UNAVAILABLE", "this node is closing")
@@ -35,15 +38,15 @@ var errClosed = refuse(http.StatusServiceUnavailable, "UNAVAILABLE", "this node 
 type sessions struct {
 	node backend
 	// proxy is node, if that is a proxy.
-	proxy *proxy
-	// working is the number of requests that have memory and do not wait for more.
-	working atomic.Int64
+	proxy  *proxy
+	memory sharedMemory
 
-	mu      sync.Mutex // guards the fields below
-	closed  bool
-	clients map[clientKey]*client
-	idle    list.List   // of *idleSession, oldest first
-	sweep   *time.Timer // nil while there are no clients
+	mu       sync.Mutex // guards the fields below
+	closed   bool
+	clients  map[clientKey]*client
+	idle     list.List   // of *idleSession, oldest first
+	sweep    *time.Timer // nil while there are no clients
+	madeRoom time.Time   // when makeRoom has last closed a session
 }
 
 // clientKey identifies a user's token, the address of the program that uses it, and the database that it names.
@@ -160,6 +163,11 @@ func holdAnswer(r *http.Request, size int) error {
 	return opened.memory.cover(r.Context(), &opened.memory.answer, size)
 }
 
+// noteLockHolder tells that other requests may wait for the transaction of a request that requireUser has accepted.
+func noteLockHolder(r *http.Request) {
+	r.Context().Value(sessionKey{}).(*openedSession).memory.holdsLock = true
+}
+
 // open returns an idle session of the user of a request, or a new one.
 func (s *sessions) open(r *http.Request) (*openedSession, error) {
 	token, err := credential(r)
@@ -184,7 +192,7 @@ func (s *sessions) open(r *http.Request) (*openedSession, error) {
 		name = cmp.Or(database, driver.DefaultDatabase)
 	}
 	return &openedSession{database: name, conn: conn, release: release,
-		memory: memory{node: s.node, working: &s.working, client: hex.EncodeToString(key.token[:])}}, nil
+		memory: memory{node: s.node, all: &s.memory, client: hex.EncodeToString(key.token[:])}}, nil
 }
 
 func (s *sessions) acquire(ctx context.Context, key clientKey, token identity.UserToken, remote netip.AddrPort) (*driver.Conn, func(bool), error) {
@@ -207,6 +215,9 @@ func (s *sessions) acquire(ctx context.Context, key clientKey, token identity.Us
 	var once sync.Once
 	return conn, func(reuse bool) {
 		once.Do(func() {
+			if s.proxy != nil {
+				s.proxy.noteLeader(conn)
+			}
 			if !reuse || !reset(conn) {
 				conn.Close()
 				conn = nil
@@ -217,10 +228,27 @@ func (s *sessions) acquire(ctx context.Context, key clientKey, token identity.Us
 }
 
 func (s *sessions) connect(ctx context.Context, connector *driver.Connector) (*driver.Conn, error) {
-	if s.proxy != nil {
-		return s.proxy.open(ctx, connector)
+	if s.proxy == nil {
+		return connector.Open(ctx)
 	}
-	return connector.Open(ctx)
+	for begun := time.Now(); ; time.Sleep(roomPause) {
+		conn, err := s.proxy.open(ctx, connector)
+		if !errors.Is(err, driver.ErrBusy) || !s.makeRoom() || time.Since(begun) >= roomTime {
+			return conn, err
+		}
+	}
+}
+
+// makeRoom closes the idle sessions, because they occupy places of a node that is full. It reports whether the node may
+// still be about to notice the end of any.
+func (s *sessions) makeRoom() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for s.idle.Len() > 0 {
+		s.closeOldest()
+		s.madeRoom = time.Now()
+	}
+	return time.Since(s.madeRoom) < roomTime
 }
 
 // reset prepares a session for the next request. It returns false if the session cannot be used again.

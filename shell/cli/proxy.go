@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
 	"os"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/pflag"
@@ -31,7 +33,9 @@ func proxyCommand() command {
 			flags.Var((*byteSize)(&o.Memory), "memory",
 				"memory that the proxy may use, `SIZE` like 256MiB (default a quarter of the machine or container)")
 			flags.StringVar(&o.Fingerprint, "fingerprint", "",
-				"the last `FIELD` but two of any token, for clients that send only the secret of theirs")
+				"any user's `TOKEN`, or the cluster's fingerprint in it, for clients that send only their secret")
+			flags.BoolVar(&o.RequireDatabase, "http-require-database", false,
+				"refuse requests that select no database, instead of using the database default")
 			format := choose(flags, "log-format", "text", "format of log messages", []string{"text", "json"})
 			withoutVariables(flags, "listen", "wait") // the image sets RSQLD_LISTEN for a node
 			return func(ctx context.Context, e *Environment, args []string) error {
@@ -61,6 +65,7 @@ func (e *Environment) proxy(ctx context.Context, address, listen string, o httpa
 	if err != nil {
 		return usageError("%w", err)
 	}
+	o.NoReplay = hasParameter(address, "repeat_transactions") && !cluster.RepeatTransactions
 	api, err := httpapi.NewProxy(cluster, o)
 	if err != nil {
 		return usageError("%w", err)
@@ -82,4 +87,11 @@ func (e *Environment) proxy(ctx context.Context, address, listen string, o httpa
 	stop() // a second signal ends the process immediately
 	o.Logger.Info("stopping")
 	return closeHTTP(ctx, api, server)
+}
+
+// hasParameter reports whether a DSN sets a key.
+func hasParameter(dsn, key string) bool {
+	_, query, _ := strings.Cut(dsn, "?")
+	values, err := url.ParseQuery(query)
+	return err == nil && values.Has(key)
 }

@@ -14,6 +14,7 @@ func TestProxyUsage(t *testing.T) {
 		"negative":                      {"--wait=-1s"},
 		"--wait is zero":                {"--wait=0"},
 		"the fingerprint has 3":         {"--fingerprint", "abc"},
+		"given as the fingerprint":      {"--fingerprint", "a_b"},
 	} {
 		newWorld(append([]string{"proxy"}, args...)...).expect(t, exitUsage, "", says)
 	}

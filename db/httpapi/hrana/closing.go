@@ -51,7 +51,7 @@ func (r *run) checkClosing(i int) *failure {
 		return &failure{Code: codeInput, Message: "the client closes its stream with this statement, so the " +
 			"transaction is rolled back: prepare the statements of a transaction after its BEGIN, and turn off a " +
 			"cache of statements (in TypeORM with statementCacheSize: 0)"}
-	case r.final && i == len(r.steps)-1 && r.autocommit() && beginsTransaction(r.steps[i].sql):
+	case r.final && i == len(r.steps)-1 && r.mayBegin() && beginsTransaction(r.steps[i].sql):
 		return &failure{Code: codeInput, Message: "the client closes its stream with this statement, so the " +
 			"transaction would end at once, and its statements would commit singly: use transaction() or batch()"}
 	}

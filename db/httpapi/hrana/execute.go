@@ -32,8 +32,8 @@ type run struct {
 	readOnly bool
 	// abandons is closing.abandons. final reports that the stream is closed after the last step.
 	abandons, final bool
-	// undone is set after an atomic request or a COMMIT has failed. For the client, the transaction is open until it sends
-	// ROLLBACK.
+	// undone refuses the steps up to a ROLLBACK, after an atomic request or a COMMIT has failed. It protects the rest of
+	// this batch, also if the stream has no transaction any more.
 	undone bool
 	// inherited reports that undone was set by an earlier batch of the stream.
 	inherited bool
@@ -61,7 +61,7 @@ func (r *run) execute(ctx context.Context) error {
 			return context.Cause(ctx)
 		}
 		s := &r.steps[i]
-		if s.condition != nil && !s.condition.holds(r.outcomes, r.autocommit()) {
+		if s.condition != nil && !s.condition.holds(r.outcomes, !r.stream.inTransaction()) {
 			continue
 		}
 		answered, err := r.answerLost(ctx, i)
@@ -74,7 +74,7 @@ func (r *run) execute(ctx context.Context) error {
 		if r.inherited && sqltext.First(s.sql).Is("begin") {
 			r.endUndone() // the client has seen the error, and repeats the transaction without a ROLLBACK
 		}
-		if i > r.singly && r.autocommit() {
+		if i > r.singly && r.mayBegin() {
 			if commit, ok := r.transactionAt(i); ok {
 				ended, err := r.atomic(ctx, i, commit)
 				if err != nil {
@@ -94,8 +94,8 @@ func (r *run) execute(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// autocommit reports whether no transaction is open for the client.
-func (r *run) autocommit() bool { return !r.undone && !r.stream.inTransaction() }
+// mayBegin reports whether the next step can begin a transaction.
+func (r *run) mayBegin() bool { return !r.undone && !r.stream.inTransaction() }
 
 // setUndone records that the failure of a step has ended the transaction. If its outcome is unknown, no later request may
 // report that it was rolled back.
@@ -149,6 +149,7 @@ func (r *run) statement(ctx context.Context, i int) error {
 		return r.refuse(i, err)
 	}
 	results, err := r.stream.conn.Execute(ctx, request)
+	r.stream.noteLock(s.sql, err)
 	if driver.IsOutage(err) && r.stream.setUpAlone(s.sql) {
 		return r.empty(i, i+1)
 	}
@@ -172,7 +173,7 @@ func (r *run) statement(ctx context.Context, i int) error {
 // refuse sends the error of a statement that has no results.
 func (r *run) refuse(i int, err error) error {
 	failed, begins := failureOf(err), sqltext.First(r.steps[i].sql).Is("begin", "savepoint")
-	if begins && driver.IsOutage(err) && r.autocommit() {
+	if begins && driver.IsOutage(err) && r.mayBegin() {
 		r.stream.unbegun = failed
 	}
 	return r.fail(i, failed)

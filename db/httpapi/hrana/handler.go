@@ -43,6 +43,8 @@ type Options struct {
 	// Hold takes memory for the decoded body and the response of a request, which have grown to a size in bytes, until the
 	// request ends. The default takes none.
 	Hold func(r *http.Request, size int) error
+	// NoteLock, if not nil, precedes Hold if other writers may wait for the transaction of the request.
+	NoteLock func(r *http.Request)
 	// Node is the id of this node.
 	Node uint64
 	// Peer returns the base URL of the HTTP server of another member and the transport for requests to it. The URL is nil if
@@ -124,7 +126,13 @@ func (h *handler) begin(w http.ResponseWriter, r *http.Request, body content, to
 // streamOf decodes the body of a request and returns its stream: that of the token in the body, or a new
 // one. If the stream is on another node, streamOf forwards the request and returns nil.
 func (h *handler) streamOf(w http.ResponseWriter, r *http.Request, body content, token *string) (*stream, *refusal) {
-	expanded := &expansion{take: func(size int) error { return h.Hold(r, size) }}
+	var s *stream
+	expanded := &expansion{take: func(size int) error {
+		if s != nil && s.holdsLock.Load() && h.NoteLock != nil {
+			h.NoteLock(r)
+		}
+		return h.Hold(r, size)
+	}}
 	encoded, failed := receive(r, body, expanded)
 	if failed != nil {
 		return nil, failed
@@ -133,7 +141,6 @@ func (h *handler) streamOf(w http.ResponseWriter, r *http.Request, body content,
 	if failed != nil {
 		return nil, failed
 	}
-	var s *stream
 	loss, state, hasState := cutState(*token)
 	if *token == "" || hasState {
 		if failed = h.streams.admit(h.User(r), body.outline()); failed == nil {

@@ -33,7 +33,8 @@ const (
 // pending reports whether the client has yet to end the transaction.
 func (l loss) pending() bool { return l == lossUnreported || l == lossReported }
 
-// inTransaction reports whether a transaction is open for the client.
+// inTransaction reports whether a transaction is open for the client. Clients omit their next BEGIN if a response says
+// so, and therefore every report of the state must come from here.
 func (s *stream) inTransaction() bool {
 	return s.conn.Transaction() != driver.TxNone || s.undone || s.loss.pending()
 }

@@ -146,7 +146,8 @@ func (p *pipeline) serve(ctx context.Context, i int, q *request) (err error) {
 	case "close_sql":
 		p.stream.forget(*q.SQLID)
 	case "get_autocommit":
-		autocommit := p.stream.conn.Transaction() == driver.TxNone && !p.stream.loss.pending()
+		// After a failed closing COMMIT, the stream continues without its transaction.
+		autocommit := !p.stream.inTransaction() || p.closing.failed
 		p.response = fmt.Appendf(p.response, `,"is_autocommit":%t`, autocommit)
 	}
 	p.response = append(p.response, "}}"...)

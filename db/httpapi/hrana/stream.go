@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
@@ -51,7 +52,8 @@ type stream struct {
 	losses  *stateless.Losses // of all streams
 	// suspected is set by suspectPragmas.
 	suspected bool
-	// undone is run.undone after the last batch.
+	// undone is set after an atomic request or a COMMIT has certainly failed. For the client, the transaction is open
+	// until it sends ROLLBACK.
 	undone bool
 	// resumed is set if the request contained a stream token.
 	resumed bool
@@ -59,6 +61,8 @@ type stream struct {
 	nesting sqltext.Nesting
 	// begun reports that BEGIN has begun the open transaction, and readOnly that it cannot write.
 	begun, readOnly bool
+	// holdsLock reports that other writers may wait for the open transaction. Other requests read it too.
+	holdsLock atomic.Bool
 	// savepoint is the name of the savepoint that has begun the open transaction, if one has.
 	savepoint string
 	loss      loss
@@ -157,6 +161,7 @@ func (s *stream) prepareTransaction(sql string) {
 	savepoint, _, _ := sqltext.ParseSavepoint(sql)
 	s.nesting, s.savepoint, s.journal.number = sqltext.Nesting{}, savepoint.Name, 0
 	s.begun, s.readOnly = sqltext.First(sql).Is("begin"), isReadOnlyBegin(sql)
+	s.holdsLock.Store(false)
 }
 
 func (s *stream) store(id int32, sql string) *failure {

@@ -69,7 +69,11 @@ func (l *streams) admit(user string, o outline) *refusal {
 			"the proxy has its maximum of %d open streams: close streams that are no longer used", maxProxyStreams)}
 	}
 	if isDraining && o.mayLeaveState() {
-		return &refusal{status: http.StatusServiceUnavailable, code: "UNAVAILABLE", message: "this node is shutting down; connect to another"}
+		message := "this node is shutting down; connect to another"
+		if l.journals != nil {
+			message = "the proxy is shutting down; retry when it has started again"
+		}
+		return &refusal{status: http.StatusServiceUnavailable, code: "UNAVAILABLE", message: message}
 	}
 	if full && o.mayLeaveState() && !l.makeRoom(user) {
 		return &refusal{status: http.StatusTooManyRequests, code: "TOO_MANY_STREAMS", message: fmt.Sprintf(

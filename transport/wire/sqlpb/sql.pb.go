@@ -2025,6 +2025,7 @@ type Done struct {
 	Transaction   Transaction            `protobuf:"varint,7,opt,name=transaction,proto3,enum=rsqld.sql.v1.Transaction" json:"transaction,omitempty"` // after this statement
 	SessionValues *SessionValues         `protobuf:"bytes,8,opt,name=session_values,json=sessionValues,proto3" json:"session_values,omitempty"`       // after this statement; missing: those of the request
 	Adapted       bool                   `protobuf:"varint,9,opt,name=adapted,proto3" json:"adapted,omitempty"`                                       // answers an adaptable Begin: sql.transactions is always-concurrent
+	Exclusive     bool                   `protobuf:"varint,10,opt,name=exclusive,proto3" json:"exclusive,omitempty"`                                  // answers a Begin: the transaction keeps the write lock once it has it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2118,6 +2119,13 @@ func (x *Done) GetSessionValues() *SessionValues {
 func (x *Done) GetAdapted() bool {
 	if x != nil {
 		return x.Adapted
+	}
+	return false
+}
+
+func (x *Done) GetExclusive() bool {
+	if x != nil {
+		return x.Exclusive
 	}
 	return false
 }
@@ -2471,7 +2479,7 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x04Rows\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x16\n" +
-	"\x06packed\x18\x03 \x01(\fR\x06packed\"\xbc\x02\n" +
+	"\x06packed\x18\x03 \x01(\fR\x06packed\"\xda\x02\n" +
 	"\x04Done\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12#\n" +
 	"\rrows_affected\x18\x02 \x01(\x03R\frowsAffected\x12$\n" +
@@ -2481,7 +2489,9 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x05wrote\x18\x06 \x01(\bR\x05wrote\x12;\n" +
 	"\vtransaction\x18\a \x01(\x0e2\x19.rsqld.sql.v1.TransactionR\vtransaction\x12B\n" +
 	"\x0esession_values\x18\b \x01(\v2\x1b.rsqld.sql.v1.SessionValuesR\rsessionValues\x12\x18\n" +
-	"\aadapted\x18\t \x01(\bR\aadapted\"\xcd\x03\n" +
+	"\aadapted\x18\t \x01(\bR\aadapted\x12\x1c\n" +
+	"\texclusive\x18\n" +
+	" \x01(\bR\texclusive\"\xcd\x03\n" +
 	"\x05Error\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12)\n" +
 	"\x05class\x18\x02 \x01(\x0e2\x13.rsqld.sql.v1.ClassR\x05class\x12\x12\n" +

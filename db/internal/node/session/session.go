@@ -63,6 +63,7 @@ type Limits interface {
 	Admit(user string, admin bool) error
 	LoginFails() error
 	LoginSucceeds()
+	SetHoldsLock(holds bool)
 	FrameBytes() int
 	Hold(ctx context.Context, bytes int) error
 	Free(bytes int)
@@ -78,6 +79,8 @@ func (unlimited) Admit(string, bool) error { return nil }
 func (unlimited) LoginFails() error { return nil }
 
 func (unlimited) LoginSucceeds() {}
+
+func (unlimited) SetHoldsLock(bool) {}
 
 func (unlimited) FrameBytes() int { return 0 }
 

@@ -59,6 +59,7 @@ func (s *Session) beginTransaction(ctx context.Context, b *sqlpb.Begin) *sqlpb.S
 	}
 	frame := s.doneTransaction(b.Id, index)
 	frame.GetDone().Adapted = s.isAdapted
+	frame.GetDone().Exclusive = !b.ReadOnly && !b.Concurrent && s.Role() >= identity.RoleWrite
 	return frame
 }
 
@@ -219,6 +220,7 @@ var (
 func (s *Session) open(tx transaction) {
 	s.tx, s.deferred = tx, nil
 	s.probe.set(tx != nil && tx.writes())
+	s.limits.SetHoldsLock(tx != nil && tx.writes())
 	s.setTransacting(tx != nil)
 }
 
