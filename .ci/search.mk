@@ -149,6 +149,7 @@ scenarios-python:
 	@python3 -m venv bin/python
 	@bin/python/bin/pip install --quiet -r testcluster/clients/python/requirements.txt
 	@PYTHON="$(CURDIR)/bin/python/bin/python" $(MAKE) scenarios CLIENTS='dbapi libsql-client pyrqlite sqlalchemy'
+	@PYTHON="$(CURDIR)/bin/python/bin/python" $(TEST) -tags clients -timeout 5m -run '^TestPython' $(PROCESS)
 
 # Run clients of libSQL and rqlite, and the examples of their pages in docs (needs Node.js,
 # Python, PHP and curl)

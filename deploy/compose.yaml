@@ -5,7 +5,7 @@
 #   docker compose exec db1 rsqld init db1:4001
 #   docker compose exec db1 rsqld sql
 #
-# Nodes on three machines are more reliable: see docs/install.md.
+# Nodes on three machines are more reliable: see docs/install.md. To add an application, see docs/proxy.md.
 x-node: &node
   image: rsqld:latest
   restart: unless-stopped

@@ -3,6 +3,7 @@ package check_test
 import (
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/compose-spec/compose-go/v2/loader"
@@ -12,11 +13,12 @@ import (
 // secret is a join secret.
 const secret = "5f0c8e1d7a3b4926c1d0e9f8a7b6c5d4"
 
-// compose returns the project of the compose file.
-func compose(t *testing.T) *types.Project {
+// compose returns the project of the compose file, with further files.
+func compose(t *testing.T, overrides ...types.ConfigFile) *types.Project {
 	t.Helper()
 	project, err := loader.LoadWithContext(t.Context(), types.ConfigDetails{
-		ConfigFiles: []types.ConfigFile{{Filename: "../compose.yaml"}}, Environment: types.Mapping{"RSQLD_JOIN_SECRET": secret},
+		ConfigFiles: append([]types.ConfigFile{{Filename: "../compose.yaml"}}, overrides...),
+		Environment: types.Mapping{"RSQLD_JOIN_SECRET": secret, "RSQLD_TOKEN": "token"},
 	}, func(o *loader.Options) { o.SetProjectName("rsqld", true) })
 	if err != nil {
 		t.Fatal(err)
@@ -51,4 +53,17 @@ func TestCompose(t *testing.T) {
 		}
 		return env
 	})
+}
+
+// TestComposeApplication proves that the manual's example is valid, and connects an application with all nodes.
+func TestComposeApplication(t *testing.T) {
+	_, example, _ := strings.Cut(read(t, "../../docs/proxy.md"), "```yaml\n")
+	example, _, _ = strings.Cut(example, "```")
+	services := compose(t, types.ConfigFile{Filename: "compose.override.yaml", Content: []byte(example)}).Services
+	if nodes := strings.Join(compose(t).ServiceNames(), ","); !slices.Contains(services["proxy"].Command, nodes) {
+		t.Errorf("the proxy has the command %q, and the nodes are %s", services["proxy"].Command, nodes)
+	}
+	if shop := services["shop"]; shop.NetworkMode != "service:proxy" || len(shop.Ports) > 0 {
+		t.Errorf("the application has the network %q and the ports %v", shop.NetworkMode, shop.Ports)
+	}
 }

@@ -141,12 +141,12 @@ func TestPrintedCommands(t *testing.T) {
 	t.Cleanup(func() { founders.Delete(n2) })
 	n2.Start()
 	AwaitVoters(t, 2, n1, n2)
-	for _, label := range []string{"get access:", "open a shell:", "get a token:"} {
+	for _, label := range []string{"get access:", "open a shell:", "add a user:", "get a token:"} {
 		args := n2.printed(label)
 		if out, code := Run(t, "select 1;", args...); code != 0 {
 			t.Errorf("%q exits with %d: %s", args, code, out)
 		}
-		if args[0] == "user" {
+		if label == "get access:" {
 			n2.Stop()
 			n2.Start() // it has a credential now
 		}

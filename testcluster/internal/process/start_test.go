@@ -23,6 +23,8 @@ var (
 		"|Start the first node again")
 	// startsNodes matches a block whose lines keep their terminals.
 	startsNodes = regexp.MustCompile(`^(rsqld( -.*)?\n)+$`)
+	// runsProgram matches the command that runs the program of a page in one of its languages.
+	runsProgram = regexp.MustCompile(`(?m)^(go run|node|python3) city\.\w+`)
 	// setsErr matches an unindented statement of Go whose error a page leaves unchecked.
 	setsErr = regexp.MustCompile(`(?ms)^(\w+, )?err :?= .*?\)$`)
 )
@@ -40,6 +42,10 @@ node() {
 	address=$(sed -n 's/^listening on \([^,]*\),.*/\1/p' node$nodes.log)
 	until rsqld health --ready --addr $address >/dev/null 2>&1; do kill -0 $!; sleep 0.05; done
 }
+proxy() {
+	"$@" --listen 127.0.0.1:4000 >proxy.log 2>&1 &
+	until grep -qs 'serves clients' proxy.log; do kill -0 $!; sleep 0.05; done
+}
 resume() {
 	kill -CONT $first
 	until rsqld nodes 2>&1 | grep -Eq '^1,[^,]*,follower,([^,]*,){3}0,'; do sleep 0.05; done # the lag is 0
@@ -49,6 +55,13 @@ resume() {
 // firstPage executes a page for new users, and returns what its reader sees in the terminal that runs no node. It replaces
 // the ports, and builds the programs in this module.
 func firstPage(t *testing.T, page string) string {
+	t.Helper()
+	return firstPageWith(t, page, "go run city.go", "./city")
+}
+
+// firstPageWith executes a page for the reader of one language. chosen is the page's command for the program in this
+// language, and command replaces it. The commands for other languages do nothing.
+func firstPageWith(t *testing.T, page, chosen, command string) string {
 	t.Helper()
 	root, err := filepath.Abs("../../..")
 	if err != nil {
@@ -70,8 +83,14 @@ func firstPage(t *testing.T, page string) string {
 			for line := range strings.Lines(code) {
 				script += "node " + line
 			}
+		case language == "sh" && strings.HasPrefix(code, "rsqld proxy"):
+			script += "proxy " + code
 		case language == "sh":
-			script += strings.ReplaceAll(code, "go run city.go", "./city")
+			script += runsProgram.ReplaceAllString(strings.ReplaceAll(code, chosen, command), ":")
+		case language == "js":
+			script += "cat >city.mjs <<'END'\n" + code + "END\n"
+		case language == "python":
+			script += "cat >city.py <<'END'\n" + code + "END\n"
 		case language == "console":
 			script += typedSession("", code)
 		case strings.HasPrefix(code, "package main"):
@@ -167,5 +186,13 @@ func TestReadme(t *testing.T) {
 // TestGettingStarted proves that the first leader receives the rows that were written without it.
 func TestGettingStarted(t *testing.T) {
 	t.Parallel()
-	expectCities(t, firstPage(t, "docs/start.md"), "Zürich,443037", "Lima,10092000", "Quito,2800000", "Oslo,717710")
+	expectTutorial(t, firstPage(t, "docs/start.md"))
+}
+
+func expectTutorial(t *testing.T, out string) {
+	t.Helper()
+	if !strings.Contains(out, "2 cities\n") || !strings.Contains(out, "3 cities\n") {
+		t.Errorf("the program does not count the cities:\n%s", out)
+	}
+	expectCities(t, out, "Zürich,443037", "Lima,10092000", "Quito,2800000", "Oslo,717710")
 }
