@@ -108,6 +108,7 @@ func (*slowLimits) Bind(string) {}
 func (*slowLimits) Admit(string, bool) error        { return nil }
 func (*slowLimits) LoginFails() error               { return nil }
 func (*slowLimits) LoginSucceeds()                  {}
+func (*slowLimits) SetHoldsLock(bool)               {}
 func (*slowLimits) FrameBytes() int                 { return 0 }
 func (*slowLimits) Hold(context.Context, int) error { return nil }
 

@@ -49,7 +49,8 @@ func (a *application) failBatch(code string, isChained bool, statements []string
 		steps += fmt.Sprintf(`{"stmt":{"sql":%q},"condition":%s},`, sql, condition)
 	}
 	w := a.send("POST", "/v3/pipeline", fmt.Sprintf(`{"baton":%q,"requests":[{"type":"batch","batch":{"steps":[%s
-		{"stmt":{"sql":"select 1"},"condition":{"type":"is_autocommit"}}]}},{"type":"get_autocommit"}]}`, a.stream, steps))
+		{"stmt":{"sql":"select 1"},"condition":{"type":"is_autocommit"}}]}},{"type":"get_autocommit"}]}`,
+		a.stream, steps))
 	var answer struct {
 		Baton   string
 		Results [2]struct {
@@ -148,7 +149,8 @@ func TestStateAfterClosingCommit(t *testing.T) {
 		a.must("create table u(id integer primary key, parent references u deferrable initially deferred)",
 			"begin", "insert into u values(1, 2)")
 		answer := a.send("POST", "/v3/pipeline", fmt.Sprintf(`{"baton":%q,"requests":[{"type":"batch","batch":
-			{"steps":[{"stmt":{"sql":"commit"}}]}},{"type":"get_autocommit"},{"type":"close"}]}`, a.stream)).Body.String()
+			{"steps":[{"stmt":{"sql":"commit"}}]}},{"type":"get_autocommit"},{"type":"close"}]}`,
+			a.stream)).Body.String()
 		if !strings.Contains(answer, "FOREIGN KEY") || !strings.Contains(answer, `"is_autocommit":true`) {
 			c.Error(answer)
 		}

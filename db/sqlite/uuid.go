@@ -87,9 +87,9 @@ func (c *Conn) resultUUID(tls *libc.TLS, ctx uintptr, u uuid, t Type) {
 // uuid4 returns a UUID with 122 random bits.
 func (g *generator) uuid4() uuid { return newUUID(4, g.next(), g.next()) }
 
-// uuid7 returns a UUID with a time and 62 random bits. The 12 bits after the milliseconds contain their fraction (method
-// 3 in section 6.2 of the RFC). The clock stands still during a write, so each value is at least one tick after the one
-// before it.
+// uuid7 returns a UUID with a time and 62 random bits. The 12 bits after the milliseconds contain their fraction
+// (method 3 in section 6.2 of the RFC). The clock stands still during a write, so each value is at least one tick after
+// the one before it.
 func (g *generator) uuid7(unixNano int64) uuid {
 	const millisecond = uint64(time.Millisecond)
 	now := uint64(max(unixNano, 0))

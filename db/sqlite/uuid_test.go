@@ -26,7 +26,8 @@ func TestNewUUIDs(t *testing.T) {
 		}
 		for text := range strings.SplitSeq(all, ",") {
 			u, err := reference.Parse(text)
-			if err != nil || u.String() != text || u.Version() != version || u.Variant() != reference.RFC4122 || seen[u] {
+			hasKind := u.Version() == version && u.Variant() == reference.RFC4122
+			if err != nil || u.String() != text || !hasKind || seen[u] {
 				t.Fatalf("%s returns %s: %v", function, text, err)
 			}
 			ahead := time.Unix(u.Time().UnixTime()).Sub(now)

@@ -26,8 +26,8 @@
 // lost, and fails its statements until the client ends the transaction. A statement also fails if its request closes
 // the stream in the middle of a transaction.
 //
-// If a response reports an open transaction, by is_autocommit or get_autocommit, the next request begins in it: no write
-// of that request commits alone.
+// If a response reports an open transaction, by is_autocommit or get_autocommit, the next request begins in it: no
+// write of that request commits alone.
 //
 // An error means that its request or step has changed nothing, unless its code is OUTCOME_UNKNOWN or RESPONSE_TOO_LARGE.
 //

@@ -32,8 +32,8 @@ type run struct {
 	readOnly bool
 	// abandons is closing.abandons. final reports that the stream is closed after the last step.
 	abandons, final bool
-	// undone refuses the steps up to a ROLLBACK, after an atomic request or a COMMIT has failed. It protects the rest of
-	// this batch, also if the stream has no transaction any more.
+	// undone refuses the steps up to a ROLLBACK, after an atomic request or a COMMIT has failed. It protects the rest
+	// of this batch, also if the stream has no transaction any more.
 	undone bool
 	// inherited reports that undone was set by an earlier batch of the stream.
 	inherited bool
