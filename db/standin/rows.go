@@ -99,9 +99,6 @@ func (r *Rows) Next(row []driver.Value) error {
 		return io.EOF
 	}
 	for i, value := range r.results.Row()[:len(row)] {
-		if blob, is := value.([]byte); is {
-			value = bytes.Clone(blob) // the program would keep all rows of the frame
-		}
 		if convert := r.converters[i]; convert != nil {
 			value = convert(value)
 		}

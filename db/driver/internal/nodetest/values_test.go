@@ -19,8 +19,8 @@ func (k *keptValues) Scan(value any) error {
 	return nil
 }
 
-// keepers return the values of a query with two columns, without copying them. The drop-in replacements use
-// driver.Rows, and the shell and the proxy use Results.
+// keepers return the values of a query with two columns, without copying them. The drop-in replacements, the shell
+// and the proxy use Results.
 var keepers = map[string]func(*testing.T, *sql.Conn, string) keptValues{
 	"Scanner and RawBytes": func(t *testing.T, conn *sql.Conn, query string) (kept keptValues) {
 		rows, err := conn.QueryContext(t.Context(), query)

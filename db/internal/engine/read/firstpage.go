@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/share"
+	"github.com/rsqld/rsqld/transport/wire"
 )
 
 // Most reads that are too large for Quick return a page of results, such as 100 wide rows. So each Query computes its
@@ -13,7 +14,7 @@ import (
 //   - It waits for a core before it takes a connection. Any number of clients then share a few connections, whose pages
 //     and statements are cached.
 //   - It does not pause for its client, which would put it at the end of the queue again.
-//   - It may use the last core between two writes, because it returns the core within about a millisecond.
+//   - It may use the last core soon after a write, because it returns the core within about a millisecond.
 //
 // Higher limits for Quick would do the same, but those reads cannot be cancelled, belong to no user, and run all at
 // once.
@@ -31,6 +32,7 @@ func (p *Pool) acquireFor(q *query) (*reader, error) {
 	if err := p.awaitSlot(q.ctx, user); err != nil {
 		return nil, err
 	}
+	limits.lendLastCore()
 	if q.ctx.Err() != nil || limits.computing.Wait(q.ctx, user) != nil {
 		limits.Slots.Free(user, 1)
 		return nil, context.Cause(q.ctx)
@@ -74,6 +76,16 @@ func (q *query) yield() {
 	}
 }
 
+// grow makes room for a row. A page of more than a few short rows gets its whole buffer at once, instead of being
+// copied at each doubling.
+func (q *query) grow(rowBytes int) {
+	const fewRows = 1 << 10
+	if q.onFirstPage && len(q.packed)+rowBytes > max(cap(q.packed), fewRows) {
+		rowBytes = max(rowBytes, pageBytes-len(q.packed))
+	}
+	q.packed = wire.GrowBuffer(q.packed, rowBytes)
+}
+
 // isFull reports whether the packed rows, of which the last has a size, are due for the sink.
 func (q *query) isFull(lastRow int) bool {
 	if q.onFirstPage && lastRow < bufferBytes {
@@ -82,10 +94,10 @@ func (q *query) isFull(lastRow int) bool {
 	return len(q.packed) >= bufferBytes
 }
 
-// runPaged is runOn for a reader of acquireFor. It keeps the reader until the sink has taken a large page, so that the
-// user's share of the readers bounds the memory of clients that take no rows.
+// runPaged is runOn for a reader of acquireFor. It keeps the reader until the sink has emptied a large buffer, so that
+// the user's share of the readers bounds the memory of clients that take no rows.
 func (q *query) runPaged(reader *reader, text string, args []byte) error {
-	if err := q.runOn(reader, text, args); err != nil || len(q.packed) < bufferBytes {
+	if err := q.runOn(reader, text, args); err != nil || cap(q.packed) < pageBytes {
 		return err
 	}
 	return q.flush()

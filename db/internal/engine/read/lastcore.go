@@ -6,8 +6,12 @@ import (
 	"time"
 )
 
-// quietTime is the time after the last write at which reads get the last core.
-const quietTime = time.Second
+const (
+	// quietTime is the time after the last write at which reads get the last core.
+	quietTime = time.Second
+	// pageQuietTime is that time for first pages. It covers the gap between two writes of a busy client.
+	pageQuietTime = 2 * time.Millisecond
+)
 
 // lastCore is the core that reads use only while the node does not write.
 type lastCore struct {
@@ -23,8 +27,7 @@ type lastCore struct {
 	isWithheld bool
 }
 
-// BeginWrite takes the last core from first pages until EndWrite, and from longer reads for quietTime more. It does not
-// wait.
+// BeginWrite takes the last core from the reads, until their quiet time after EndWrite. It does not wait.
 func (l *Limits) BeginWrite() {
 	c := &l.lastCore
 	c.mu.Lock()
@@ -45,9 +48,6 @@ func (l *Limits) EndWrite() {
 	defer c.mu.Unlock()
 	c.writes--
 	c.wrote = time.Now()
-	if c.writes == 0 {
-		l.computing.Withhold(0)
-	}
 }
 
 // lendLastCore gives the last core to the reads if the node has been quiet. Each turn calls it, so it needs no timer.
@@ -55,7 +55,14 @@ func (l *Limits) lendLastCore() {
 	c := &l.lastCore
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.isWithheld && c.writes == 0 && time.Since(c.wrote) >= quietTime {
+	if !c.isWithheld || c.writes > 0 {
+		return
+	}
+	quiet := time.Since(c.wrote)
+	if quiet >= pageQuietTime {
+		l.computing.Withhold(0)
+	}
+	if quiet >= quietTime {
 		c.isWithheld = false
 		l.Turns.Withhold(0)
 	}
