@@ -99,7 +99,8 @@ func TestDivergedPeerGetsSnapshot(t *testing.T) {
 // A leader does not count a peer with entries that it has not sent, tells it so, and overtakes it in bounded steps.
 func TestLeaderNoticesForeignEntries(t *testing.T) {
 	from, last := Envelope{2, 1, 2}, Index(3*maxPadding)
-	for _, ack := range []Message{AppendAck{Envelope: from, Match: 4, Last: last}, HeartbeatAck{Envelope: from, Last: last}} {
+	acks := []Message{AppendAck{Envelope: from, Match: 4, Last: last}, HeartbeatAck{Envelope: from, Last: last}}
+	for _, ack := range acks {
 		cl, m := lead(t, voters(1, 2, 3), HardState{Term: 1}, 1, 1)
 		m.node.config.Snapshots = true
 		run(cl)

@@ -85,6 +85,7 @@ func (x *expectation) checkAgainst(g files.Generation, file, before *system.Stat
 func (e *Engine) openChecked(o sqlite.Options) (*sqlite.Conn, error) {
 	switches, g, before := e.expected.switches.Load(), e.generation.Load(), e.State()
 	conn, err := g.Open(o)
+	e.noteOpening(e.id, err)
 	if e.id == model.DefaultID {
 		return conn, err
 	}

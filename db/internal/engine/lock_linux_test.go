@@ -1,12 +1,16 @@
 package engine
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+	"testing/synctest"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/rsqld/rsqld/db/internal/durable"
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
@@ -51,6 +55,27 @@ func TestReadLocksFile(t *testing.T) {
 	s.open.closeIfIdle(e)
 	rowsOf(t, e, "select * from t")
 	wantLocked(t, e)
+}
+
+func TestOtherProgramHoldsFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _, a, _ := twoDatabases(t, Config{Fuse: durable.NewFuse()})
+		e := engineOf(t, s, a)
+		s.open.closeIfIdle(e)
+		other, err := os.Open(e.file())
+		noError(t, err)
+		// The lock of a descriptor conflicts with SQLite's like that of another process.
+		noError(t, unix.FcntlFlock(other.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_RDLCK}))
+		_, err = e.Durable()
+		if !strings.Contains(fmt.Sprint(err), "other program") || fmt.Sprint(LockedOut(s)) != "[a]" {
+			t.Errorf("got %v and %v", err, LockedOut(s))
+		}
+		noError(t, other.Close())
+		rowsOf(t, e, "select * from t")
+		if names := LockedOut(s); len(names) > 0 {
+			t.Errorf("%v still count as held", names)
+		}
+	})
 }
 
 func wantLocked(t *testing.T, e *Engine) {

@@ -223,6 +223,7 @@ func (s *Set) Load(id model.DatabaseID) (*Engine, error) {
 		return nil, s.Quarantined()
 	}
 	e, err := s.openNamed(id)
+	s.root.noteOpening(id, err)
 	if err != nil {
 		return nil, err
 	}

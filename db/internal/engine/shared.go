@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 
 	"github.com/rsqld/rsqld/db/internal/engine/files"
@@ -35,6 +36,8 @@ type shared struct {
 	quarantined atomic.Pointer[error]
 	// suspended is the error of Apply while it is suspended, or nil.
 	suspended atomic.Pointer[error]
+	// lockedOut contains the time at which another program held the file of a database, by DatabaseID.
+	lockedOut sync.Map
 }
 
 func newShared(c Config) *shared {

@@ -157,12 +157,14 @@ func TestLearnerNeverFounds(t *testing.T) {
 				s.ips = append(s.ips, netip.MustParseAddrPort(self).Addr())
 				s.mu.Unlock()
 				list := address.List{Entries: entries, Nodes: 1}
-				running.Go(func() { s.run(ctx, newApplicant(self, list, self == learner, census{network: s, send: s.send})) })
+				a := newApplicant(self, list, self == learner, census{network: s, send: s.send})
+				running.Go(func() { s.run(ctx, a) })
 				time.Sleep(20 * time.Second)
 			}
 			running.Wait()
 			if len(s.founders) != 1 || s.founders[0].learner || len(s.members) != 2 {
-				t.Errorf("%v: %d founders and %d members, or a learner as the founder", entries, len(s.founders), len(s.members))
+				t.Errorf("%v: %d founders and %d members, or a learner as the founder",
+					entries, len(s.founders), len(s.members))
 			}
 		})
 	}

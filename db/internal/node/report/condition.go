@@ -10,6 +10,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/control"
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/disk"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
@@ -73,6 +74,10 @@ func (rp *Reporter) Findings() (found []control.Warning) {
 	}
 	if rp.cluster.IsStopping() {
 		add(survey.NotReady, stopping, "stop no other voter until it is back")
+	}
+	if names := engine.LockedOut(rp.databases); len(names) > 0 {
+		add(survey.Stalled, "cannot open databases whose files another program holds: "+survey.List(names),
+			"end that program, such as sqlite3, and open a backup instead")
 	}
 	add(survey.Disk, rp.disk.Warning(), "enlarge its disk, or delete rows or other files")
 	add(survey.Certificate, rp.keyring.Warning(), "let it reach a voter, which renews the certificate")
