@@ -8,7 +8,7 @@ import (
 
 // holderWait is how long another process may delay a new connection. Clients would give up before the busy timeout,
 // and never learn the cause.
-const holderWait = 2 * time.Second
+const holderWait = time.Second
 
 // awaitOtherProcess returns CodeBusy if another process keeps a lock on the database file.
 func (c *Conn) awaitOtherProcess() error {

@@ -222,8 +222,10 @@ func (s *Set) Load(id model.DatabaseID) (*Engine, error) {
 	case s.Quarantined() != nil: // it may have dropped its files
 		return nil, s.Quarantined()
 	}
+	if err := s.root.lockoutWithin(id, lockedOutPause); err != nil {
+		return nil, err
+	}
 	e, err := s.openNamed(id)
-	s.root.noteOpening(id, err)
 	if err != nil {
 		return nil, err
 	}

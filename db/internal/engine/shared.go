@@ -36,7 +36,7 @@ type shared struct {
 	quarantined atomic.Pointer[error]
 	// suspended is the error of Apply while it is suspended, or nil.
 	suspended atomic.Pointer[error]
-	// lockedOut contains the time at which another program held the file of a database, by DatabaseID.
+	// lockedOut contains the last lockout of each database that has not been opened since, by DatabaseID.
 	lockedOut sync.Map
 }
 
