@@ -9,7 +9,7 @@ import (
 )
 
 // At the end of a transaction, this file decides whether a cascade has been part of a rebuild and has lost rows. Old
-// logs need each of its guesses for ever, so add none: DESIGN.md has the reason.
+// logs need each of its guesses permanently, so add none: DESIGN.md has the reason.
 
 // tracedCascade is a cascade with its tables in a lineage.
 type tracedCascade struct {
@@ -145,7 +145,7 @@ func (w *Writer) checkSuccessor(l *lineage, c tracedCascade, successor *tracedTa
 	return nil
 }
 
-// hasLostRows reports whether the transaction has neither restored nor given up the rows of the child i.
+// hasLostRows reports whether the transaction has neither restored nor discarded the rows of the child i.
 func (w *Writer) hasLostRows(s succession, i int) (bool, error) {
 	heir := s.heirOf(i)
 	if heir != nil && s.isReloaded(i) {

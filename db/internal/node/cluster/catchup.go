@@ -27,6 +27,12 @@ func (pr *Progress) IsCatchingUp() bool {
 	return behind && time.Since(since) >= timeout
 }
 
+// IsReplaying reports whether reads at level session wait until the only voter has applied its log again. Without a
+// second voter, users expect no old rows. The wait ends after logTimeout, because a full disk can prevent the replay.
+func (pr *Progress) IsReplaying() bool {
+	return pr.replica.Applied() < pr.ownLog && time.Since(pr.started) < logTimeout
+}
+
 // LacksEntries reports whether this node knows that it lacks committed entries, for however short a time.
 func (pr *Progress) LacksEntries() bool {
 	applied := pr.replica.Applied()

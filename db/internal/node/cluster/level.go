@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/node/fault"
+	"github.com/rsqld/rsqld/db/internal/node/task"
 	"github.com/rsqld/rsqld/db/internal/usage"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -17,6 +18,11 @@ func (pr *Progress) Await(ctx context.Context, level sqlpb.Level, minIndex uint6
 	defer usage.Begin(ctx, usage.Log).End()
 	switch level {
 	case sqlpb.Level_LEVEL_SESSION:
+		for pr.IsReplaying() {
+			if !task.Sleep(ctx, RetryDelay) {
+				return fault.Ended(ctx)
+			}
+		}
 		if failed := pr.waitForSession(ctx, raft.Index(minIndex)); failed != nil {
 			return failed
 		}

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/internal/node/task"
+	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/transport"
 )
@@ -30,13 +32,20 @@ type Progress struct {
 	freshness freshness
 	stall     stall
 	caughtUp  chan struct{} // closed by CatchUp
+	// ownLog is the end of the log with which the only voter has started, or 0. started is that time.
+	ownLog  raft.Index
+	started time.Time
 }
 
 // NewProgress returns a Progress. It starts no goroutine.
 func NewProgress(c ProgressConfig) *Progress {
-	return &Progress{
+	pr := &Progress{
 		cluster: c.Cluster, endpoint: c.Endpoint, replica: c.Replica, self: c.Self, caughtUp: make(chan struct{}),
 	}
+	if s := c.Replica.Status(); slices.Equal(s.Configuration.Voters, []raft.ID{c.Self.Node}) {
+		pr.ownLog, pr.started = s.Last.Index, time.Now()
+	}
+	return pr
 }
 
 // confirm requests the commit index from the leader and adds the confirmation.

@@ -21,6 +21,7 @@ type Progress interface {
 	CatchUpBriefly(ctx context.Context) *fault.Error
 	CatchingUp() *fault.Error
 	IsCatchingUp() bool
+	IsReplaying() bool
 	LacksEntries() bool
 	RefuseAhead(ctx context.Context, seen raft.Index) *fault.Error
 	RefuseStuck() *fault.Error
