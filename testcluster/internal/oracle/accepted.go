@@ -14,12 +14,12 @@ const (
 	atomicRequest exception = "an atomic request fails"
 	pragmaInText  exception = "`PRAGMA foreign_keys` in an atomic request"
 	rqliteFormat  exception = "a result in the format of rqlite"
-	textInJSON    exception = "a text that is not UTF-8, over HTTP"
+	textInJSON    exception = "a string that is not UTF-8, over HTTP"
 
 	// The model adopts the values of the cluster, or they are not compared.
 	countersAfterFailure exception = "counters after a failed request"
 	countersWithVirtual  exception = "counters with virtual tables"
-	laterError           exception = "a later statement of a text does not compile"
+	laterError           exception = "a later statement of an SQL string does not compile"
 
 	// The model rolls back its transaction too.
 	cancelled          exception = "a request in a transaction is cancelled"
