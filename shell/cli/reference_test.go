@@ -110,8 +110,10 @@ func writeCommands(w io.Writer) {
 
 func writeFlags(w io.Writer) {
 	client, _ := healthCommand().flags()
-	writeHead(w, "## Flags\n\nAll commands that connect to a cluster have these flags. They also take the address as an argument,\n"+
-		"so write `./NAME` for a file whose name looks like one.", "flag", "meaning")
+	writeHead(w, "## Flags\n\nCommands that connect to a cluster have these flags, with two exceptions:\n"+
+		"`proxy` has only `--addr`, and `archive restore` creates a new cluster in the directory of `--data`.\n"+
+		"The commands also take the address as an argument,\n"+
+		"so write `./NAME` for a file whose name looks like an address.", "flag", "meaning")
 	for _, name := range connectionFlags {
 		writeFlag(w, client.Lookup(name))
 	}
@@ -168,7 +170,9 @@ func writeVariables(w io.Writer) {
 
 func writeSettings(w io.Writer) {
 	writeHead(w, "## Settings\n\nSettings are the same on every node. `rsqld set NAME=VALUE …` changes them, an empty value restores the\n"+
-		"default, and `.status` in the shell shows them.", "setting", "default", "values", "meaning")
+		"default, and `.status` in the shell shows them.\n"+
+		"A duration is written like `500ms`, `10m` or `24h`, or in whole days, like `7d`.",
+		"setting", "default", "values", "meaning")
 	for _, s := range engine.DescribeSettings() {
 		writeRow(w, quoted(s.Name), cmp.Or(s.Default, "empty"), s.Values, s.Meaning)
 	}
