@@ -143,16 +143,24 @@ func TestReportedStateHolds(t *testing.T) {
 	})
 }
 
-// The client for Rust keeps its stream after a failed COMMIT, although its "close" has ended the transaction.
+// The client for Rust closes its stream with each COMMIT. It keeps the stream only if a lone one fails.
 func TestStateAfterClosingCommit(t *testing.T) {
 	atNodeAndProxy(t, whole.Options{Nodes: 1}, func(c *whole.Cluster, a *application) {
-		a.must("create table u(id integer primary key, parent references u deferrable initially deferred)",
-			"begin", "insert into u values(1, 2)")
-		answer := a.send("POST", "/v3/pipeline", fmt.Sprintf(`{"baton":%q,"requests":[{"type":"batch","batch":
-			{"steps":[{"stmt":{"sql":"commit"}}]}},{"type":"get_autocommit"},{"type":"close"}]}`,
-			a.stream)).Body.String()
-		if !strings.Contains(answer, "FOREIGN KEY") || !strings.Contains(answer, `"is_autocommit":true`) {
-			c.Error(answer)
+		closeWith := func(token, steps, cause string, autocommit bool) (next string) {
+			body := a.send("POST", "/v3/pipeline", fmt.Sprintf(`{"baton":%q,"requests":[{"type":"batch","batch":
+				{"steps":[%s]}},{"type":"get_autocommit"},{"type":"close"}]}`, token, steps)).Body.String()
+			var answer struct{ Baton string }
+			if json.Unmarshal([]byte(body), &answer) != nil || !strings.Contains(body, cause) ||
+				!strings.Contains(body, fmt.Sprint(`"is_autocommit":`, autocommit)) {
+				c.Error(body)
+			}
+			return answer.Baton
 		}
+		const commit, orphan = `{"stmt":{"sql":"commit"}}`, "insert into u values(1, 2)"
+		a.must("create table u(id integer primary key, parent references u deferrable initially deferred)",
+			"begin", orphan)
+		failed := closeWith(a.stream, commit, "FOREIGN KEY", false)
+		closeWith(failed, `{"stmt":{"sql":"insert into u values(3, 3)"}}`, "must roll back", true)
+		closeWith("", `{"stmt":{"sql":"begin"}},{"stmt":{"sql":"`+orphan+`"}},`+commit, "FOREIGN KEY", true)
 	})
 }

@@ -104,7 +104,8 @@ func runStartFile(ctx context.Context, shell *repl.Shell) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("reading the start file: %w", err)
+		fmt.Fprintf(shell.Stderr, "warning: the start file is skipped: %v\n", err)
+		return nil
 	}
 	shell.KeepGoing = true
 	defer func() { shell.KeepGoing = false }()

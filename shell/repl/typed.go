@@ -48,7 +48,7 @@ func (c Command) usesSemicolon(args []string) bool {
 		return false
 	}
 	before, last := args[:len(args)-1], args[len(args)-1]
-	if last == ";" && (strings.Contains(c.Usage, "TEXT") || awaitsValue(before)) {
+	if last != "" && strings.Trim(last, ";") == "" && (strings.Contains(c.Usage, "TEXT") || awaitsValue(before)) {
 		return true
 	}
 	return c.Max == restOfLine || strings.HasPrefix(last, "|") ||

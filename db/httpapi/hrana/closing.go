@@ -15,6 +15,8 @@ type closing struct {
 	abandons bool
 	// last is the last request that executes statements, or nil if the stream stays open.
 	last *request
+	// report is the request before "close", or nil. Clients take its state for that of their next request.
+	report *request
 	// commits reports that the pipeline is the COMMIT of the client for Rust, and failed that it has certainly failed.
 	// TypeORM recovers only if its ROLLBACK then succeeds, so the stream continues despite "close". The client keeps
 	// the token only after an error of the whole batch.
@@ -29,6 +31,9 @@ func closingOf(s *stream, o outline) (c closing) {
 		if q.Type == "execute" || q.Type == "batch" || q.Type == "sequence" {
 			c.last = &o[i]
 		}
+	}
+	if len(o) > 1 {
+		c.report = &o[len(o)-2]
 	}
 	c.commits = (s.inTransaction() || s.lost != nil) &&
 		len(o) == 3 && o[0].Type == "batch" && o[1].Type == "get_autocommit" && o.onlyCommits()

@@ -118,7 +118,7 @@ func (s *stream) hadProvisionalResults(ctx context.Context) bool {
 // lossFailure returns the error of a statement in a lost transaction. Its code is one for which programs retry.
 func (s *stream) lossFailure() *failure {
 	const cause = "the transaction was lost, because its stream was idle for too long, or its node has stopped or " +
-		"cannot be reached; "
+		"cannot be reached, or its COMMIT has failed; "
 	switch {
 	case s.interactive && s.loss.pending(): // the console adds the cause
 		return &failure{Code: codeLostTransaction,

@@ -56,7 +56,7 @@ func (h *handler) servePipeline(w http.ResponseWriter, r *http.Request) {
 	setIndex(w.Header(), s.conn.Index())
 	token, keeps, lost := "", false, func() {}
 	if p.closing.failed {
-		s.loss = lossEnded
+		s.loss = lossReported // the client still takes the transaction for open
 		token = s.stateToken()
 	} else if !body.outline().closes() {
 		token, keeps = h.streams.next(s, true)
@@ -146,8 +146,10 @@ func (p *pipeline) serve(ctx context.Context, i int, q *request) (err error) {
 	case "close_sql":
 		p.stream.forget(*q.SQLID)
 	case "get_autocommit":
-		// After a failed closing COMMIT, the stream continues without its transaction.
-		autocommit := !p.stream.inTransaction() || p.closing.failed
+		autocommit := !p.stream.inTransaction()
+		if q == p.closing.report {
+			autocommit = !p.closing.failed
+		}
 		p.response = fmt.Appendf(p.response, `,"is_autocommit":%t`, autocommit)
 	}
 	p.response = append(p.response, "}}"...)

@@ -208,7 +208,7 @@ func (x *tmux) run(args ...string) string {
 func TestShellWithoutHome(t *testing.T) {
 	t.Parallel()
 	command := exec.Command(Binary, "demo", "1")
-	command.Env = []string{"HOME=/proc", "TMPDIR=" + t.TempDir(), "TERM=xterm"} // not even root can write there
+	command.Env = []string{"HOME=/dev/null", "TMPDIR=" + t.TempDir(), "TERM=xterm"} // not even root can read or write there
 	s := terminal.Start(t, command, 200)
 	s.Await("the warning", "is not saved")
 	s.Await("the start", atPrompt)
