@@ -180,22 +180,24 @@ func oneOf(what, word string, known []string) error {
 }
 
 // parseOptions calls set for each option among the arguments of a command, and returns the other arguments. values
-// describes the values of the known options that have one. No option follows "--".
+// describes the values of the known options that have one. "--" ends the options if a name with a dash follows:
+// otherwise it is probably a comment of SQL, whose words must not become arguments.
 func parseOptions(
 	args, known []string, values map[string]string, set func(option, value string) (valid bool),
 ) (rest []string, _ error) {
+	hasDash := func(arg string) bool { return len(arg) > 1 && arg[0] == '-' }
 	for i := 0; i < len(args); i++ {
-		if args[i] == "--" {
+		if args[i] == "--" && slices.ContainsFunc(args[i+1:], hasDash) {
 			return append(rest, args[i+1:]...), nil
 		}
-		if !strings.HasPrefix(args[i], "-") || args[i] == userfile.StdinName {
+		if !hasDash(args[i]) {
 			rest = append(rest, args[i])
 			continue
 		}
 		option, value, valued := strings.Cut("--"+strings.TrimLeft(args[i], "-"), "=")
 		switch wanted := values[option]; {
 		case !slices.Contains(known, option):
-			return nil, oneOf("option", option, known)
+			return nil, oneOf("option", strings.TrimSuffix(args[i], "="+value), known)
 		case wanted == "" && valued:
 			return nil, fmt.Errorf("%s takes no value", option)
 		case wanted != "" && !valued:

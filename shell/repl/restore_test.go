@@ -132,6 +132,7 @@ func TestRestore(t *testing.T) {
 		".restore " + path:             "confirm it with --yes",
 		".restore --yes":               "usage: .restore [--yes] FILE",
 		".restore --yes -- -x.sqlite":  "open -x.sqlite",
+		".restore --yes -- comment":    `unknown option "--"`,
 		".restore --force " + path:     "unknown option \"--force\"",
 		".restore --yes " + os.Args[0]: "is no SQLite database",
 	} {
