@@ -111,8 +111,10 @@ func (n *Node) hint(rejected EntryID) EntryID {
 // onHeartbeat processes a heartbeat. It commits entries up to those that this node has acknowledged to the leader: only
 // for these it is known that both logs are equal.
 func (n *Node) onHeartbeat(m Heartbeat) error {
-	if m.Commit.Term == m.Term {
-		n.rival = 0 // a majority has chosen a history
+	// A leader with a disk from the time when it was the only voter commits without asking the present voters.
+	mayBeOld := m.Alone && n.configuration().Voter(n.config.ID)
+	if m.Commit.Term == m.Term && !mayBeOld {
+		n.rival, n.chosen = 0, m.Term
 	}
 	if err := n.follow(m.Envelope); err != nil {
 		return err
@@ -126,6 +128,9 @@ func (n *Node) onHeartbeat(m Heartbeat) error {
 	}
 	// A heartbeat that arrives after the snapshot names an entry before the base.
 	if m.Foreign > n.log.base.Index {
+		if mayBeOld {
+			return n.desert(m.From)
+		}
 		n.diverge(m.From)
 	}
 	if n.diverged {

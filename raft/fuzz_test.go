@@ -109,7 +109,8 @@ func (s *source) message(n *Node) Message {
 		return AppendAck{e, Index(s.number()), s.draw(2) == 1, Index(s.number()), s.id(), s.draw(3) == 0, s.draw(3) == 0, s.number(),
 			s.draw(2) == 1, Index(s.number())}
 	case 2:
-		return Heartbeat{e, s.id(), s.id(), s.number(), s.number()%2 == 1, s.draw(20), Index(s.draw(2)) * Index(s.number())}
+		return Heartbeat{e, s.id(), s.id(), s.number(), s.number()%2 == 1, s.draw(20),
+			Index(s.draw(2)) * Index(s.number()), s.draw(4) == 0}
 	case 3:
 		return HeartbeatAck{e, s.number(), Index(s.number()), s.draw(3) == 0}
 	case 4:

@@ -74,6 +74,8 @@ type Heartbeat struct {
 	ElectionTicks int
 	// Foreign is an entry of this term that the follower has reported and the leader had not sent to it, or zero.
 	Foreign Index
+	// Alone reports that the leader is the only voter of its configuration.
+	Alone bool
 }
 
 // HeartbeatAck answers a Heartbeat that is not silent.

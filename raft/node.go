@@ -31,6 +31,8 @@ type Node struct {
 	diverged bool
 	// rival is a leader with another history that no majority is known to follow, or 0. It gets no answer and no vote.
 	rival ID
+	// chosen is the newest term whose leader a majority is known to follow.
+	chosen Term
 	// voters are the ids of the active configuration whose votes count.
 	voters []ID
 

@@ -104,6 +104,7 @@ func (n *Node) sendHeartbeat(p *peer) {
 	n.send(Heartbeat{
 		Envelope: n.to(p.id), Match: p.acked, Commit: EntryID{Term: term, Index: n.log.commit},
 		Round: n.reads.round, Silent: !p.heartbeatDue, ElectionTicks: n.electionTicks, Foreign: p.foreign,
+		Alone: n.onlyVoter(),
 	})
 	p.heartbeatDue, p.silentDue = false, false
 	p.sentCommit = max(p.sentCommit, min(n.log.commit, p.match()))

@@ -25,7 +25,7 @@ import (
 //
 // Limits: foreign entries of an earlier term than the leader's are noticed only if the terms of the logs differ, so the
 // state machines must compare their results. A node with a later copy that wins an election replaces the entries that
-// its voters do not know to be committed.
+// its voters do not know to be committed, and continues after those whose ids it has too.
 //
 // If only the node with the old disk and an unreachable node had stored an entry, its loss remains undetected, and
 // the cluster can elect a leader without it.
@@ -72,18 +72,23 @@ var errRival = fmt.Errorf("%w: the leader lacks entries that are committed here"
 
 // compareHistory acts if another entry is committed here at the index of a leader's entry. Votes compare only the ends
 // of logs, so a node with a later copy can win them from a majority with another history. This node therefore yields
-// only to a leader that has committed an entry of its term. It deserts any other, and such a majority elects its own.
+// only to a leader that a majority has chosen by a commit. It deserts any other, and such a majority elects its own.
 func (n *Node) compareHistory(leader ID, id EntryID) error {
 	switch {
 	case n.diverged || id.Index > n.log.commit || !n.log.conflicts(id):
-	case n.known.Term == n.hard.Term:
+	case n.chosen == n.hard.Term:
 		n.diverge(leader)
 	default:
-		n.rival, n.known = leader, EntryID{}
-		n.becomeFollower(n.hard.Term, 0, "the leader has another history")
-		return errRival
+		return n.desert(leader)
 	}
 	return nil
+}
+
+// desert makes a leader the rival.
+func (n *Node) desert(leader ID) error {
+	n.rival, n.known = leader, EntryID{}
+	n.becomeFollower(n.hard.Term, 0, "the leader has another history")
+	return errRival
 }
 
 // lastOfTerm returns the index of the newest entry if it is of the current term, or 0. The base does not count, because

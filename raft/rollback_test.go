@@ -158,3 +158,22 @@ func TestRivalLeader(t *testing.T) {
 		t.Errorf("the node has not yielded: %v", err)
 	}
 }
+
+// A leader that commits alone has an old disk if it contradicts a voter. Only a learner yields to it.
+func TestLoneLeaderOverrulesNoVoter(t *testing.T) {
+	for _, beat := range []Heartbeat{
+		{Envelope: Envelope{3, 1, 5}, Commit: EntryID{5, 3}, Alone: true},
+		{Envelope: Envelope{3, 1, 5}, Commit: EntryID{5, 9}, Alone: true, Foreign: 4},
+	} {
+		for _, c := range []Configuration{voters(1, 2, 3), {Voters: []ID{2, 3}, Learners: []ID{1}}} {
+			_, m := solo(t, c, HardState{Term: 2}, 2, 2, 2)
+			step(t, m, beatOf(2, 2, EntryID{2, 4}))
+			for range 2 {
+				err := m.node.Step(beat)
+				if m.node.diverged == c.Voter(1) || m.node.mayCampaign() != c.Voter(1) {
+					t.Errorf("in %v after %+v: diverged %t, %v", c, beat, m.node.diverged, err)
+				}
+			}
+		}
+	}
+}

@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"encoding/binary"
+	"errors"
 	"sync/atomic"
 
 	"modernc.org/libc"
@@ -13,6 +14,8 @@ import (
 
 // logMagic begins the header. Its lowest bit varies (https://sqlite.org/fileformat2.html#wal_file_format).
 const logMagic = 0x377f0682
+
+var errEmptiedLog = errors.New("its write-ahead log was emptied: try again when the node has repaired it")
 
 // lacksHeader reports whether a write-ahead log has no header. A failed read proves nothing.
 func lacksHeader(tls *libc.TLS, m *lib.Tsqlite3_io_methods, file uintptr) bool {
@@ -31,7 +34,7 @@ func (f *fusedFile) syncLog(tls *libc.TLS, file uintptr, flags int32) int32 {
 }
 
 // IsLogEmptied reports whether the write-ahead log has lost commits that no checkpoint has moved to the database. No
-// other connection may write meanwhile.
+// other connection may write meanwhile, unless this one has a read transaction, which keeps such commits in the log.
 func (c *Conn) IsLogEmptied() (bool, error) {
 	log, err := c.logFile()
 	if err != nil {

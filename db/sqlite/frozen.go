@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -66,6 +67,9 @@ func Freeze(snapshot *Conn, path string, scratch Scratch) (*Frozen, error) {
 	}
 	if err := f.saveLogged(snapshot, pages); err != nil {
 		return nil, fmt.Errorf("freezing a database: %w", err)
+	}
+	if isEmptied, err := snapshot.IsLogEmptied(); isEmptied || err != nil {
+		return nil, fmt.Errorf("freezing a database: %w", cmp.Or(err, errEmptiedLog))
 	}
 	// Until the transaction ends, checkpoints write only the pages that are saved by now.
 	frozenFiles.add(f)

@@ -65,6 +65,7 @@ func TestTermIsUsedTwice(t *testing.T) {
 				images := map[*Node]string{c.Node(1): c.Node(1).Image(), c.Node(2): c.Node(2).Image()}
 				c.Transfer()
 				c.insertNamed("before", 20)
+				c.must(c.Admin().Control("database", "create", "late"))
 				time.Sleep(time.Second)
 				images[late] = late.Image()
 				c.revertAll(images)
@@ -80,8 +81,10 @@ func TestTermIsUsedTwice(t *testing.T) {
 					c.Errorf("the nodes count %s instead of %s, or none has logged the second history", got, want)
 				}
 				c.awaitIncidents("abandoned_writes")
-				_, err := os.Stat(filepath.Join(late.Dir(), "replaced", "default.sqlite"))
-				c.must(err)
+				for _, name := range []string{"default.sqlite", "late.sqlite"} {
+					_, err := os.Stat(filepath.Join(late.Dir(), "replaced", name))
+					c.must(err)
+				}
 			})
 		})
 	}

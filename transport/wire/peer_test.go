@@ -44,7 +44,7 @@ func randomMessage(r *rand.Rand) raft.Message {
 		return raft.AppendAck{Envelope: e, Match: index(), Round: number(), Expecting: coin()}
 	case 2:
 		return raft.Heartbeat{Envelope: e, Match: id(), Commit: id(), Round: number(), Silent: coin(), ElectionTicks: r.IntN(6000),
-			Foreign: id().Index}
+			Foreign: id().Index, Alone: coin()}
 	case 3:
 		return raft.HeartbeatAck{Envelope: e, Round: number(), Last: id().Index, Diverged: coin()}
 	case 4:

@@ -25,7 +25,7 @@ func packPeer(envelope PeerEnvelope) *peerpb.PeerMessage {
 	case raft.Heartbeat:
 		p.Body = &peerpb.PeerMessage_Heartbeat{Heartbeat: &peerpb.Heartbeat{
 			Match: packID(m.Match), Commit: packID(m.Commit), Round: m.Round, Silent: m.Silent,
-			ElectionTicks: uint32(m.ElectionTicks), Foreign: uint64(m.Foreign)}}
+			ElectionTicks: uint32(m.ElectionTicks), Foreign: uint64(m.Foreign), Alone: m.Alone}}
 	case raft.HeartbeatAck:
 		p.Body = &peerpb.PeerMessage_HeartbeatAck{HeartbeatAck: &peerpb.HeartbeatAck{
 			Round: m.Round, Last: uint64(m.Last), Diverged: m.Diverged}}
@@ -78,7 +78,7 @@ func unpackPeer(p *peerpb.PeerMessage) (raft.Message, error) {
 	case *peerpb.PeerMessage_Heartbeat:
 		m := body.Heartbeat
 		return raft.Heartbeat{Envelope: e, Match: unpackID(m.Match), Commit: unpackID(m.Commit), Round: m.Round, Silent: m.Silent,
-			ElectionTicks: int(m.ElectionTicks), Foreign: raft.Index(m.Foreign)}, nil
+			ElectionTicks: int(m.ElectionTicks), Foreign: raft.Index(m.Foreign), Alone: m.Alone}, nil
 	case *peerpb.PeerMessage_HeartbeatAck:
 		m := body.HeartbeatAck
 		return raft.HeartbeatAck{Envelope: e, Round: m.Round, Last: raft.Index(m.Last), Diverged: m.Diverged}, nil

@@ -201,7 +201,7 @@ func (s *Set) install(g *files.Generation, meta raft.SnapshotMeta, content io.Re
 	if base := in.position.Base; base.Applied != meta.Applied || base.ConfigurationIndex != meta.ConfigurationIndex {
 		return in, fmt.Errorf("the content ends at %v with configuration %d", base.Applied, base.ConfigurationIndex)
 	}
-	var replaced []model.DatabaseID
+	replaced := s.namedWithout(in.position.Chains)
 	for id, chain := range in.position.Chains {
 		isOwn, err := s.preferOwn(*g, id, in.position)
 		if err != nil {
@@ -224,6 +224,17 @@ func (s *Set) install(g *files.Generation, meta raft.SnapshotMeta, content io.Re
 	}
 	s.announce(files.BySnapshot, meta.Applied.Index, replaced...)
 	return in, g.Commit(wal.OS())
+}
+
+// namedWithout returns the named databases of this node that a snapshot with some chains lacks. If the node has another
+// history, their rows may exist nowhere else.
+func (s *Set) namedWithout(chains map[model.DatabaseID]model.Chain) (ids []model.DatabaseID) {
+	for _, d := range s.catalog.Load().All[1:] {
+		if _, has := chains[d.ID]; !has {
+			ids = append(ids, d.ID)
+		}
+	}
+	return ids
 }
 
 // preferOwn gives the family of a snapshot this node's file of a database, if the snapshot lacks it or has no other
@@ -261,10 +272,8 @@ func (s *Set) switchNamed(in installation) {
 	if in.position != nil {
 		remaining = in.position.Chains
 	}
-	for _, d := range s.catalog.Load().All[1:] {
-		if _, remains := remaining[d.ID]; !remains {
-			s.retire(d.ID, false)
-		}
+	for _, id := range s.namedWithout(remaining) {
+		s.retire(id, false)
 	}
 	for _, e := range s.loaded() {
 		h := e.txns.Lock(txn.End)

@@ -20,8 +20,10 @@ var reasons = []reason{
 	{"transport", "Guest.SetHoldsLock", "the holder of a lock must not wait for the memory of its waiters"},
 	{"db/httpapi/hrana", "Options.NoteLock", "the holder of a lock must not wait for the memory of its waiters"},
 	{"transport/wire/sqlpb", "Done.Exclusive Done.GetExclusive", "the driver learns the kind of a plain BEGIN"},
-	{"raft", "AppendAck.Last Heartbeat.Foreign HeartbeatAck.Last HeartbeatAck.Diverged", "a term can be used twice"},
+	{"raft", "AppendAck.Last Heartbeat.Foreign Heartbeat.Alone HeartbeatAck.Last HeartbeatAck.Diverged",
+		"a term can be used twice"},
 	{"transport/wire/peerpb", "AppendAck.Last AppendAck.GetLast Heartbeat.Foreign Heartbeat.GetForeign " +
+		"Heartbeat.Alone Heartbeat.GetAlone " +
 		"HeartbeatAck.Last HeartbeatAck.GetLast HeartbeatAck.Diverged HeartbeatAck.GetDiverged", "they encode raft's"},
 	{"raft/wal", "WAL.Rotate", "the node compacts its log after a downgrade"},
 	{"raft/replica", "Replica.Expire", "the node compacts its log after a downgrade"},

@@ -851,6 +851,7 @@ type Heartbeat struct {
 	Silent        bool                   `protobuf:"varint,4,opt,name=silent,proto3" json:"silent,omitempty"`                                    // wants no HeartbeatAck
 	ElectionTicks uint32                 `protobuf:"varint,5,opt,name=election_ticks,json=electionTicks,proto3" json:"election_ticks,omitempty"` // as in Append
 	Foreign       uint64                 `protobuf:"varint,6,opt,name=foreign,proto3" json:"foreign,omitempty"`                                  // a last of the receiver that the leader had not sent to it
+	Alone         bool                   `protobuf:"varint,7,opt,name=alone,proto3" json:"alone,omitempty"`                                      // the leader is its only voter
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -925,6 +926,13 @@ func (x *Heartbeat) GetForeign() uint64 {
 		return x.Foreign
 	}
 	return 0
+}
+
+func (x *Heartbeat) GetAlone() bool {
+	if x != nil {
+		return x.Alone
+	}
+	return false
 }
 
 type HeartbeatAck struct {
@@ -1987,14 +1995,15 @@ const file_transport_wire_peer_proto_rawDesc = "" +
 	"\x04lost\x18\x06 \x01(\bR\x04lost\x12\x1a\n" +
 	"\bdiverged\x18\a \x01(\bR\bdiverged\x12\x1c\n" +
 	"\texpecting\x18\b \x01(\bR\texpecting\x12\x12\n" +
-	"\x04last\x18\t \x01(\x04R\x04last\"\xd8\x01\n" +
+	"\x04last\x18\t \x01(\x04R\x04last\"\xee\x01\n" +
 	"\tHeartbeat\x12,\n" +
 	"\x05match\x18\x01 \x01(\v2\x16.rsqld.peer.v1.EntryIDR\x05match\x12.\n" +
 	"\x06commit\x18\x02 \x01(\v2\x16.rsqld.peer.v1.EntryIDR\x06commit\x12\x14\n" +
 	"\x05round\x18\x03 \x01(\x04R\x05round\x12\x16\n" +
 	"\x06silent\x18\x04 \x01(\bR\x06silent\x12%\n" +
 	"\x0eelection_ticks\x18\x05 \x01(\rR\relectionTicks\x12\x18\n" +
-	"\aforeign\x18\x06 \x01(\x04R\aforeign\"T\n" +
+	"\aforeign\x18\x06 \x01(\x04R\aforeign\x12\x14\n" +
+	"\x05alone\x18\a \x01(\bR\x05alone\"T\n" +
 	"\fHeartbeatAck\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\x04R\x05round\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x1a\n" +
