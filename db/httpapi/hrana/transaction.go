@@ -79,12 +79,14 @@ func (r *run) atomic(ctx context.Context, begin, commit int) (ended bool, err er
 	if singly {
 		return false, nil
 	}
+	before := r.stream.conn.State()
 	results, err := r.stream.conn.Execute(ctx, request)
 	if err != nil {
 		failed := new(driver.Error)
 		if errors.As(err, &failed) && (failed.Class == driver.ClassSQL || failed.Class == driver.ClassDenied) && r.key == "" {
-			// Nothing was changed. Executed singly, the steps before the failed one have results too.
-			return false, nil
+			// Nothing was changed. Executed singly, the steps before the failed one have results too. They must not
+			// see the counters of this attempt.
+			return false, r.stream.conn.SetState(before)
 		}
 		step := sent[min(failed.Statement, len(sent)-1)]
 		return true, errors.Join(r.failAt(begin, step, failureOf(err)), r.endFailed(step, commit, failed.Applied))
