@@ -16,7 +16,8 @@ func TestFirstPage(t *testing.T) {
 		e, all := openEngine(t, Config{MaxReaders: 4}), share.User{}
 		rowsOf(t, e, "select 1") // opens a connection
 
-		// The rows of a page count as a reader until the client has taken them.
+		// A page needs no turn. Its rows count as a reader until the client has taken them.
+		e.limits.Turns.Withhold(e.limits.Turns.Size())
 		got := &rows{onRow: func() error {
 			if e.limits.Slots.Used() != 1 {
 				return errors.New("the rows are in no share")
@@ -26,6 +27,7 @@ func TestFirstPage(t *testing.T) {
 		if done, err := e.Query(t.Context(), model.SessionValues{}, page, nil, got); err != nil || done.Rows != 100 {
 			t.Errorf("%d rows: %v", done.Rows, err)
 		}
+		e.limits.Turns.Withhold(0)
 
 		// It waits for a core without a connection, and can be cancelled meanwhile.
 		for range e.limits.Turns.Size() {

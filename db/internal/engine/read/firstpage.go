@@ -1,22 +1,29 @@
 package read
 
 import (
+	"context"
+	"time"
+
 	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/transport/wire"
 )
 
 // Most reads that are too large for Quick return a page of results, such as 100 wide rows. So each Query computes its
-// first page in one turn:
+// first page in one piece, and takes turns only if it continues beyond that:
 //
-//   - It waits for the turn before it takes a connection. Any number of clients then share a few connections, whose
-//     pages and statements are cached.
+//   - It waits for a core before it takes a connection. Any number of clients then share a few connections, whose pages
+//     and statements are cached.
 //   - It does not pause for its client, which would put it at the end of the queue again.
+//   - It may use the last core soon after a write, because it returns the core within about a millisecond.
 //
-// Higher limits for Quick would do the same, but those reads cannot be cancelled, belong to no user, and would take the
-// last core from writes.
+// Higher limits for Quick would do the same, but those reads cannot be cancelled, belong to no user, and run all at
+// once.
 
-// pageBytes is the size of the rows at which a first page ends.
-const pageBytes = 120 << 10
+// A first page ends after pageSteps steps, pageBytes of rows or sliceTime.
+const (
+	pageSteps = 3000
+	pageBytes = 120 << 10
+)
 
 // acquireFor is acquire for a read. It begins the first page, unless it has to open a connection or wait for one, which
 // must not occupy a core.
@@ -25,25 +32,48 @@ func (p *Pool) acquireFor(q *query) (*reader, error) {
 	if err := p.awaitSlot(q.ctx, user); err != nil {
 		return nil, err
 	}
-	if err := limits.BeginTurn(q.ctx, user); err != nil {
+	limits.lendLastCore()
+	if q.ctx.Err() != nil || limits.computing.Wait(q.ctx, user) != nil {
 		limits.Slots.Free(user, 1)
-		return nil, err
+		return nil, context.Cause(q.ctx)
 	}
 	found, _, _ := p.reading.takeOpen() // awaitReader returns the error
 	if found == nil {
-		limits.EndTurn(user)
+		limits.computing.Free(user, 1)
 		return p.awaitReader(q.ctx, user)
 	}
 	found.temp.user, found.spare, q.onFirstPage = user, false, true
 	return found, nil
 }
 
-// beginTurn waits for a turn, unless acquireFor has.
+// beginTurn waits for a turn, unless the read is on its first page.
 func (q *query) beginTurn() error {
 	if q.onFirstPage {
 		return nil
 	}
 	return q.limits.BeginTurn(q.ctx, q.user)
+}
+
+// endTurn ends the first page or the turn of the read.
+func (q *query) endTurn() {
+	if !q.onFirstPage {
+		q.limits.EndTurn(q.user)
+		return
+	}
+	q.onFirstPage = false
+	q.limits.computing.Free(q.user, 1)
+}
+
+// yield waits for the next turn if the first page or the turn is used up.
+func (q *query) yield() {
+	switch {
+	case !q.onFirstPage:
+		q.turnStart = q.limits.Yield(q.user, q.turnStart)
+	case q.done.Steps >= pageSteps || time.Since(q.turnStart) >= sliceTime:
+		q.endTurn()
+		q.limits.awaitTurn(q.user)
+		q.turnStart = time.Now()
+	}
 }
 
 // grow makes room for a row. A page of more than a few short rows gets its whole buffer at once, instead of being

@@ -23,7 +23,8 @@ const tickTime = 100 * time.Microsecond
 
 func newTwoCores() *twoCores {
 	return &twoCores{Pool: NewPool(Source{Used: func() {}, Limits: &Limits{
-		Slots: share.New(share.Readers, 80), Turns: share.New(share.Turns, 2), lastCore: lastCore{turns: 1},
+		Slots: share.New(share.Readers, 80), Turns: share.New(share.Turns, 2), computing: share.New(share.Turns, 2),
+		lastCore: lastCore{turns: 1},
 	}})}
 }
 
@@ -38,7 +39,7 @@ func (c *twoCores) read(ctx context.Context, user string, ticks int) error {
 	}
 	q.user, q.turnStart = r.temp.user, time.Now()
 	defer q.limits.Slots.Free(q.user, 1)
-	defer q.limits.EndTurn(q.user)
+	defer q.endTurn()
 	for range ticks {
 		c.running.Add(1)
 		time.Sleep(tickTime)
@@ -79,7 +80,11 @@ func TestPaceBesideScans(t *testing.T) {
 				t.Errorf("%d reads run during a write", most)
 			}
 			limits.EndWrite()
-			if most := c.mostRunning(ticks); most != 1 {
+			time.Sleep(pageQuietTime / 2)
+			if synctest.Wait(); c.running.Load() != 1 {
+				t.Errorf("%d reads run just after a write", c.running.Load())
+			}
+			if most := c.mostRunning(ticks); most != 2 {
 				t.Errorf("%d reads run between writes", most)
 			}
 			for range 10 {
@@ -91,9 +96,29 @@ func TestPaceBesideScans(t *testing.T) {
 			}
 			stop()
 			clients.Wait()
-			if used := limits.Slots.Used() + limits.Turns.Used(); used != 0 {
+			if used := limits.Slots.Used() + limits.Turns.Used() + limits.computing.Used(); used != 0 {
 				t.Errorf("cancelled reads keep %d units", used)
 			}
 		})
 	}
+}
+
+func TestLongReadsLeaveTheLastCore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTwoCores()
+		c.Limits().BeginWrite()
+		c.Limits().EndWrite()
+		var clients sync.WaitGroup
+		defer clients.Wait()
+		for range 2 {
+			clients.Go(func() {
+				if err := c.read(t.Context(), "scanner", 300); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		if most := c.mostRunning(pageSteps / model.StepsPerTick); most != 1 {
+			t.Errorf("%d reads run soon after a write", most)
+		}
+	})
 }

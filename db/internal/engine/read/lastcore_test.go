@@ -12,7 +12,7 @@ import (
 // Reads have both cores of a node while it is quiet. A write gets one at their next step, and keeps it for quietTime.
 func TestLastCore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &Limits{Turns: share.New(share.Turns, 2), lastCore: lastCore{turns: 1}}
+		l := newTwoCores().Limits()
 		ctx, stop := context.WithCancel(t.Context())
 		defer time.Sleep(time.Second) // the reads end
 		defer stop()

@@ -61,7 +61,9 @@ type Limits struct {
 	// Timeout is the maximum duration of a read unless sql.reader_timeout is set.
 	Timeout time.Duration
 
-	lastCore lastCore
+	// computing limits the reads that have a turn together with those on their first page (see firstpage.go).
+	computing *share.Pool
+	lastCore  lastCore
 }
 
 // NewLimits returns the limits for so many open reads and bytes of temporary files. Transactions may keep all these
@@ -78,6 +80,7 @@ func NewLimits(maxReaders int, maxTempBytes int64, d *files.Disk, m *memory.Budg
 		Temp:  share.New(share.TemporarySpace, maxTempBytes),
 		Disk:  d, Memory: m, Timeout: timeout,
 		Snapshots: share.New(share.Snapshots, int64(maxReaders)),
+		computing: share.New(share.Turns, turns),
 		lastCore:  lastCore{turns: turns - spareCores},
 	}
 }

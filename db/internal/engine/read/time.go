@@ -18,11 +18,25 @@ func (l *Limits) BeginTurn(ctx context.Context, user share.User) error {
 	if ctx.Err() != nil || l.Turns.Wait(ctx, user) != nil {
 		return context.Cause(ctx)
 	}
+	if l.computing.Wait(ctx, user) != nil {
+		l.Turns.Free(user, 1)
+		return context.Cause(ctx)
+	}
 	return nil
 }
 
+// awaitTurn is BeginTurn for a read that must continue.
+func (l *Limits) awaitTurn(user share.User) {
+	l.lendLastCore()
+	l.Turns.Await(user)
+	l.computing.Await(user)
+}
+
 // EndTurn releases a turn.
-func (l *Limits) EndTurn(user share.User) { l.Turns.Free(user, 1) }
+func (l *Limits) EndTurn(user share.User) {
+	l.computing.Free(user, 1)
+	l.Turns.Free(user, 1)
+}
 
 // Yield releases a turn that has lasted sliceTime or whose core a write needs, and waits for the next one. It returns
 // the beginning of the current turn.
@@ -30,9 +44,8 @@ func (l *Limits) Yield(user share.User, began time.Time) time.Time {
 	if time.Since(began) < sliceTime && !l.lastCore.isRecalled() {
 		return began
 	}
-	l.lendLastCore()
 	l.EndTurn(user)
-	l.Turns.Await(user)
+	l.awaitTurn(user)
 	return time.Now()
 }
 

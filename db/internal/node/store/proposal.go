@@ -53,6 +53,9 @@ type proposal struct {
 func (st *Store) submit(ctx context.Context, s submission, leave func()) (*model.Result, *fault.Error) {
 	st.submitting.Add(1)
 	defer st.submitting.Add(-1)
+	limits := st.engine.Reads().Limits()
+	limits.BeginWrite() // the log and the network need a core too
+	defer limits.EndWrite()
 	p, failed := st.queue(ctx, s)
 	switch {
 	case failed != nil:
