@@ -2,6 +2,7 @@ package whole
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -145,7 +146,9 @@ func (s *supervisor) do(step func() error) {
 	s.Helper()
 	before := s.failedFile()
 	err := step()
-	isPartHit := s.failedFile() != before && strings.HasSuffix(s.failedFile(), ".part")
+	// The spare segment is made in the background, so its failure can refuse a write of a later step.
+	isPartHit := (s.failedFile() != before || errors.Is(err, driver.ErrDiskFull)) &&
+		strings.HasSuffix(s.failedFile(), ".part")
 	if (s.revive() || isPartHit) && err != nil {
 		time.Sleep(2 * time.Second) // until the log has made another file
 		err = step()
