@@ -284,3 +284,13 @@ func TestManyStreams(t *testing.T) {
 		t.Errorf("%d sessions are in use", n)
 	}
 }
+
+// A transaction that fails as one request runs again in steps. Its rows count once.
+func TestFailedTransactionCountsOnce(t *testing.T) {
+	withStreamIdle(t, 1, 10*time.Second, func(t *testing.T, s *servers) {
+		s.pipeline(t, 1, executeBody("create table u(a unique)"))
+		s.pipeline(t, 1, `{"requests":[
+			{"type":"sequence","sql":"begin; insert into u values(1); insert into u values(1); commit"},
+			{"type":"execute","stmt":{"sql":"select 'changed ' || total_changes()"}}]}`).expect(t, http.StatusOK, "changed 1")
+	})
+}
