@@ -75,6 +75,9 @@ func (s *supervisor) workload(clients []*Client) {
 	write := func() {
 		for _, client := range clients {
 			kind := []Kind{Single, Script, Transaction}[s.random.IntN(3)]
+			if kind == Script { // on a session that a restart has ended, it would have an unknown outcome
+				s.exec(client, "select 1")
+			}
 			s.do(func() error { return client.Do(kind, 5*time.Second) })
 		}
 	}
@@ -101,9 +104,6 @@ func (s *supervisor) workload(clients []*Client) {
 	write()
 	s.stop(s.victim) // each database has a last checkpoint
 	s.start(s.victim)
-	for _, client := range clients { // a script on a connection that has just ended would have an unknown outcome
-		s.exec(client, "select 1")
-	}
 	write()
 }
 
