@@ -29,7 +29,7 @@ var reasons = []reason{
 	{"raft/replica", "Replica.Expire", "the node compacts its log after a downgrade"},
 	{"db/sqlite", "Options.LocksOut Conn.IsLogEmptied", "only this package has the descriptors of the files"},
 	{"db/datadir", "Quarantine.Abandoned", "the file of a quarantine stores its cause"},
-	{"db/offline", "Copy.LacksLog", "the command recover prints it"},
+	{"db/offline", "Copy.LacksLog Choice.LacksLog", "the command recover prints it"},
 	{"db/sqltext", "ParseHead Head", "the shell shares this parser with the node, and cannot import db/internal"},
 	{"transport", "Endpoint.Silence", "only the transport sees whether any packet of a member arrives"},
 	{"testcluster/machine", "DependOnSource", "the tests of all folders run the go command"},
