@@ -17,20 +17,31 @@ const logMagic = 0x377f0682
 
 var errEmptiedLog = errors.New("its write-ahead log was emptied: try again when the node has repaired it")
 
-// lacksHeader reports whether a write-ahead log has no header. A failed read proves nothing.
-func lacksHeader(tls *libc.TLS, m *lib.Tsqlite3_io_methods, file uintptr) bool {
+// errUnreadLog has no code of SQLite, because one failed read proves no damage.
+var errUnreadLog = errors.New("the disk has failed to read the header of the write-ahead log")
+
+// lacksHeader reports whether a write-ahead log has no header.
+func lacksHeader(tls *libc.TLS, m *lib.Tsqlite3_io_methods, file uintptr) (bool, error) {
 	var magic [4]byte
-	return readFile(tls, m, file, magic[:], 0, PageSize) == nil && binary.BigEndian.Uint32(magic[:])&^1 != logMagic
+	if readFile(tls, m, file, magic[:], 0, PageSize) != nil {
+		return false, errUnreadLog
+	}
+	return binary.BigEndian.Uint32(magic[:])&^1 != logMagic, nil
 }
 
 // syncLog is xSync of a write-ahead log. It precedes each checkpoint, also that of the last Close, and its error
 // prevents it.
 func (f *fusedFile) syncLog(tls *libc.TLS, file uintptr, flags int32) int32 {
-	rc := f.sync(tls, file, flags)
-	if rc == lib.SQLITE_OK && lacksHeader(tls, f.base, file) {
+	if rc := f.sync(tls, file, flags); rc != lib.SQLITE_OK {
+		return rc
+	}
+	switch isEmptied, err := lacksHeader(tls, f.base, file); {
+	case err != nil:
+		return lib.SQLITE_IOERR_READ
+	case isEmptied:
 		return lib.SQLITE_IOERR_SHORT_READ
 	}
-	return rc
+	return lib.SQLITE_OK
 }
 
 // IsLogEmptied reports whether the write-ahead log has lost commits that no checkpoint has moved to the database. No
@@ -44,6 +55,8 @@ func (c *Conn) IsLogEmptied() (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	isNeeded := atomic.LoadUint32(at[uint32](index+movedOffset)) < atomic.LoadUint32(at[uint32](index+lastFrameOffset))
-	return isNeeded && lacksHeader(c.tls, methodsOf(log), log), nil
+	if atomic.LoadUint32(at[uint32](index+movedOffset)) >= atomic.LoadUint32(at[uint32](index+lastFrameOffset)) {
+		return false, nil
+	}
+	return lacksHeader(c.tls, methodsOf(log), log)
 }
