@@ -152,6 +152,7 @@ func TestRulesOfWritePaths(t *testing.T) {
 					for range engine.NewestVersion - version {
 						s.must(s.Admin().Control("upgrade", "back"))
 					}
+					time.Sleep(time.Second) // a voter that misses a downgrade needs a snapshot
 					switch voter := s.voter(); members {
 					case "voter down":
 						s.Network.Cut(Apart(voter.number), 0)
