@@ -58,7 +58,7 @@ func (n *Node) Step(m Message) error {
 
 // refuseRemoved refuses a message from a removed node and answers with Removed. Otherwise a removed node could prevent
 // elections with higher terms. Messages of a leader that removes itself are accepted until it has transferred its
-// leadership. A notice gets no answer, which two removed nodes would exchange for ever: onRemoved judges its sender.
+// leadership. Removed itself is left to onRemoved, or two removed nodes would answer each other for ever.
 func (n *Node) refuseRemoved(m Message) error {
 	e := m.Header()
 	if _, notice := m.(Removed); notice || e.Term < n.hard.Term || e.From == n.leader && e.Term == n.hard.Term {

@@ -18,9 +18,9 @@ type profile struct {
 	mode    mode
 	// reused contains the columns of mode with which a later statement of the same transaction has conflicted.
 	reused columns
-	// isKnown reports that a transaction with the text has ended, and hasConflicted that NoteConflict was called.
+	// isKnown reports that a transaction with the text has ended, and hasConflicted that it was part of a conflict.
 	isKnown, hasConflicted bool
-	// hasRun reports that NoteInsert was called, and generatesKeys that one of the calls has said so.
+	// hasRun reports that the insert was executed, and generatesKeys that SQLite has chosen a key for it.
 	hasRun, generatesKeys bool
 }
 
