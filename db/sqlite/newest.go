@@ -15,6 +15,7 @@ var (
 	walState  lib.TWal
 	indexInfo lib.THiddenIndexInfo
 	clause    lib.TWhereClause
+	loop      lib.TWhereInfo
 	term      lib.TWhereTerm
 	expr      lib.TExpr
 )
@@ -86,12 +87,15 @@ var newest = Table{
 		Planner: Planner{
 			Clause: FieldOf(&indexInfo, &indexInfo.FpWC), Outer: FieldOf(&clause, &clause.FpOuter),
 			Terms: FieldOf(&clause, &clause.Fa), NTerms: FieldOf(&clause, &clause.FnTerm),
-			TermSize: reflect.TypeFor[lib.TWhereTerm]().Size(),
-			Expr:     FieldOf(&term, &term.FpExpr), Needs: FieldOf(&term, &term.FprereqRight),
+			Loop: FieldOf(&clause, &clause.FpWInfo), Control: FieldOf(&loop, &loop.FwctrlFlags),
+			OrSubclause: lib.WHERE_OR_SUBCLAUSE,
+			TermSize:    reflect.TypeFor[lib.TWhereTerm]().Size(),
+			Expr:        FieldOf(&term, &term.FpExpr), Needs: FieldOf(&term, &term.FprereqRight),
 			Op: FieldOf(&expr, &expr.Fop), Flags: FieldOf(&expr, &expr.Fflags),
-			Left: FieldOf(&expr, &expr.FpLeft), Column: FieldOf(&expr, &expr.FiColumn),
-			OpIn: lib.TK_IN, OpColumn: lib.TK_COLUMN, HasSelect: lib.EP_xIsSelect,
-			Literal: lib.Xsqlite3_vtab_rhs_value,
+			Left: FieldOf(&expr, &expr.FpLeft), Right: FieldOf(&expr, &expr.FpRight),
+			List: FieldOf(&expr, &expr.Fx.FpList), Column: FieldOf(&expr, &expr.FiColumn),
+			OpIn: lib.TK_IN, OpColumn: lib.TK_COLUMN, HasSelect: lib.EP_xIsSelect, HasFunction: lib.EP_HasFunc,
+			CopyValue: lib.Xsqlite3_value_dup, FreeValue: lib.Xsqlite3_value_free,
 		},
 		Statements:    FieldOf(&handle, &handle.FpVdbe),
 		NSavepoint:    FieldOf(&handle, &handle.FnSavepoint),

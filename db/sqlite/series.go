@@ -25,6 +25,8 @@ type series struct {
 	// last is the final value, and stride the difference between two values, which may wrap around.
 	last, stride int64
 	ended        bool
+	// echoes contains copies of the arguments in a plan with seriesEchoes.
+	echoes [seriesArguments]uintptr
 }
 
 func (c *Conn) installSeries(o Options) error {
@@ -32,12 +34,12 @@ func (c *Conn) installSeries(o Options) error {
 	switch {
 	case o.ScannedSeries:
 		bestIndex = seriesBestIndex
-	case o.TypedSeries, c.lib.Extended.Planner.Literal == nil:
+	case o.TypedSeries, c.lib.Extended.Planner.CopyValue == nil:
 		connect, bestIndex = seriesConnectTyped, seriesBestSearch
 	}
 	return c.createTableFunction(seriesName, seriesModule, lib.Tsqlite3_module{
 		FxConnect: pointer(connect), FxBestIndex: pointer(bestIndex), FxOpen: pointer(seriesOpen),
-		FxClose: pointer(releaseObject), FxFilter: pointer(seriesFilter), FxNext: pointer(seriesNext),
+		FxClose: pointer(seriesClose), FxFilter: pointer(seriesFilter), FxNext: pointer(seriesNext),
 		FxEof: pointer(seriesEOF), FxColumn: pointer(seriesColumn), FxRowid: pointer(seriesRowID),
 	})
 }
@@ -63,19 +65,41 @@ func seriesOpen(tls *libc.TLS, _, cursor uintptr) int32 {
 	return allocObject(tls, cursor, unsafe.Sizeof(series{}))
 }
 
+func seriesClose(tls *libc.TLS, cursor uintptr) int32 {
+	at[series](cursor).freeEchoes(tls)
+	return releaseObject(tls, cursor)
+}
+
+func (s *series) freeEchoes(tls *libc.TLS) {
+	for i, value := range s.echoes {
+		if value != 0 {
+			connOf(tls).lib.Extended.Planner.FreeValue(tls, value)
+			s.echoes[i] = 0
+		}
+	}
+}
+
 func seriesFilter(tls *libc.TLS, cursor uintptr, given int32, _ uintptr, _ int32, argv uintptr) int32 {
 	l, s, next := connOf(tls).lib, at[series](cursor), 0
 	s.stop, s.step, s.ended = math.MaxUint32, 1, false
+	s.freeEchoes(tls)
 	for i, field := range [seriesArguments]*int64{&s.start, &s.stop, &s.step} {
-		if given&(1<<i) != 0 {
-			s.ended = s.ended || Type(l.ValueType(tls, argument(argv, next))) == Null
-			*field = l.ValueInt64(tls, argument(argv, next))
-			next++
+		if given&(1<<i) == 0 {
+			continue
 		}
+		value := argument(argv, next)
+		next++
+		if given&seriesEchoes != 0 {
+			if s.echoes[i] = l.Extended.Planner.CopyValue(tls, value); s.echoes[i] == 0 {
+				return lib.SQLITE_NOMEM
+			}
+		}
+		s.ended = s.ended || Type(l.ValueType(tls, value)) == Null
+		*field = l.ValueInt64(tls, value)
 	}
 	s.step = cmp.Or(s.step, 1)
 	wanted := interval{min(s.start, s.stop), max(s.start, s.stop)}
-	for fields := given >> conditionShift; fields != 0; fields >>= conditionBits {
+	for fields := (given &^ seriesEchoes) >> conditionShift; fields != 0; fields >>= conditionBits {
 		op := seriesConditions[fields%(1<<conditionBits)-1]
 		wanted = wanted.where(op, l.comparedNumber(tls, argument(argv, next)))
 		next++
@@ -108,8 +132,12 @@ func seriesNext(_ *libc.TLS, cursor uintptr) int32 {
 func seriesEOF(_ *libc.TLS, cursor uintptr) int32 { return libc.BoolInt32(at[series](cursor).ended) }
 
 func seriesColumn(tls *libc.TLS, cursor, ctx uintptr, column int32) int32 {
-	s := at[series](cursor)
-	connOf(tls).lib.ResultInt64(tls, ctx, [...]int64{s.value, s.start, s.stop, s.step}[column])
+	l, s := connOf(tls).lib, at[series](cursor)
+	if column > 0 && s.echoes[column-1] != 0 {
+		l.ResultValue(tls, ctx, s.echoes[column-1])
+	} else {
+		l.ResultInt64(tls, ctx, [...]int64{s.value, s.start, s.stop, s.step}[column])
+	}
 	return lib.SQLITE_OK
 }
 

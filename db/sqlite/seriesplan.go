@@ -18,12 +18,10 @@ func seriesBestPlan(tls *libc.TLS, table, plan uintptr) int32 {
 	}
 	p := seriesPlan{connOf(tls), plan}
 	// SQLite can search for each side of an OR alone. It then omits arguments with a subquery, evaluates the others
-	// several times, and drops the rows whose hidden columns differ from them, as 6 does from 6.8. No cost rules this
+	// several times, and drops the rows whose hidden columns differ from them, as 6 would from 6.8. No cost rules this
 	// out, because a join may prefer the plan for its fewer rows.
-	if p.isSideOfOr() {
-		if rc := p.requireExactArguments(); rc != lib.SQLITE_OK {
-			return rc
-		}
+	if p.isSideOfOr() && !p.hasPlainArguments() {
+		return lib.SQLITE_CONSTRAINT
 	}
 	isJoined := p.hasJoinedArgument()
 	searchSeries(p.info(), func(i int, op uint8) uint8 {
@@ -35,6 +33,9 @@ func seriesBestPlan(tls *libc.TLS, table, plan uintptr) int32 {
 		}
 		return op
 	})
+	if p.isChosenSide() {
+		p.info().FidxNum |= seriesEchoes
+	}
 	return lib.SQLITE_OK
 }
 
@@ -55,7 +56,14 @@ func (p seriesPlan) clause() uintptr {
 	return *p.c.lib.Extended.Planner.Clause.of(p.address + unsafe.Sizeof(*p.info()))
 }
 
+// isSideOfOr reports whether SQLite estimates the cost of a search for one side of an OR.
 func (p seriesPlan) isSideOfOr() bool { return *p.c.lib.Extended.Planner.Outer.of(p.clause()) != 0 }
+
+// isChosenSide reports whether SQLite has decided on such a search, and plans it again as a loop of its own.
+func (p seriesPlan) isChosenSide() bool {
+	x := &p.c.lib.Extended.Planner
+	return *x.Control.of(*x.Loop.of(p.clause()))&x.OrSubclause != 0
+}
 
 // term returns the WhereTerm of a constraint. The terms of a side of an OR precede those of the clauses around it.
 func (p seriesPlan) term(i int) uintptr {
@@ -70,26 +78,21 @@ func isSeriesArgument(c lib.Tsqlite3_index_constraint) bool {
 	return c.FiColumn > 0 && c.Fop == lib.SQLITE_INDEX_CONSTRAINT_EQ
 }
 
-// requireExactArguments rejects the plan unless each argument is a literal that its hidden column returns unchanged.
-func (p seriesPlan) requireExactArguments() int32 {
-	const stepColumn, size = 3, 8
-	l, tls := p.c.lib, p.c.tls
-	slot := tls.Alloc(size)
-	defer tls.Free(size)
+func (p seriesPlan) hasPlainArguments() bool {
 	for i, c := range p.constraints() {
-		if !isSeriesArgument(c) {
-			continue
-		}
-		rc := l.Extended.Planner.Literal(tls, p.address, int32(i), slot)
-		if rc != lib.SQLITE_OK && rc != lib.SQLITE_NOTFOUND {
-			return rc
-		}
-		v := *at[uintptr](slot)
-		if v == 0 || Type(l.ValueType(tls, v)) != Integer || c.FiColumn == stepColumn && l.ValueInt64(tls, v) == 0 {
-			return lib.SQLITE_CONSTRAINT
+		if isSeriesArgument(c) && !p.isPlain(*p.c.lib.Extended.Planner.Expr.of(p.term(i))) {
+			return false
 		}
 	}
-	return lib.SQLITE_OK
+	return true
+}
+
+// isPlain reports whether an Expr, which may be null, consists of literals, parameters, columns and simple operators.
+// The flags of its root omit the expressions that have come from a view.
+func (p seriesPlan) isPlain(e uintptr) bool {
+	x := &p.c.lib.Extended.Planner
+	return e == 0 ||
+		*x.Flags.of(e)&x.HasFunction == 0 && *x.List.of(e) == 0 && p.isPlain(*x.Left.of(e)) && p.isPlain(*x.Right.of(e))
 }
 
 // hasJoinedArgument reports whether the series has a stop, and an argument that comes from another table of a join.

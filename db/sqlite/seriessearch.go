@@ -22,6 +22,9 @@ const (
 	seriesDescends
 
 	conditionShift, conditionBits, maxConditions = seriesArguments + 2, 3, 8
+
+	// With seriesEchoes, the hidden columns return the arguments as they were given.
+	seriesEchoes = 1 << (conditionShift + maxConditions*conditionBits)
 )
 
 var seriesConditions = []uint8{

@@ -190,8 +190,11 @@ type Planner struct {
 	Clause Field[uintptr] // HiddenIndexInfo.pWC
 
 	// Fields of WhereClause.
-	Outer, Terms Field[uintptr] // pOuter, a
-	NTerms       Field[int32]
+	Loop, Outer, Terms Field[uintptr] // pWInfo, pOuter, a
+	NTerms             Field[int32]
+
+	Control     Field[uint16] // WhereInfo.wctrlFlags
+	OrSubclause uint16        // WHERE_OR_SUBCLAUSE
 
 	// The size and fields of WhereTerm.
 	TermSize uintptr
@@ -201,12 +204,15 @@ type Planner struct {
 	// Fields of Expr, and their values.
 	Op             Field[uint8]
 	Flags          Field[uint32]
-	Left           Field[uintptr]
+	Left, Right    Field[uintptr]
+	List           Field[uintptr] // x, which is a list or a subquery
 	Column         Field[int16]
 	OpIn, OpColumn uint8  // TK_IN, TK_COLUMN
 	HasSelect      uint32 // EP_xIsSelect
+	HasFunction    uint32 // EP_HasFunc
 
-	Literal func(tls *libc.TLS, plan uintptr, constraint int32, value uintptr) int32 // vtab_rhs_value
+	CopyValue func(tls *libc.TLS, value uintptr) uintptr // value_dup
+	FreeValue func(tls *libc.TLS, value uintptr)
 }
 
 // Opcodes contains operations of SQLite's virtual machine, without the prefix OP_. Most releases number them anew.

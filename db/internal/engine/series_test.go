@@ -179,6 +179,28 @@ func TestSeriesResultsOfVersions(t *testing.T) {
 	}
 }
 
+// The searches for the sides of an OR find the rows of a scan, also with arguments from another table or a view.
+func TestSeriesWithJoinedArguments(t *testing.T) {
+	t.Parallel()
+	l, e := openAt(t, model.NewestVersion)
+	l.must(e, `create table t(a, r real, s text); insert into t select column1, column1, column1
+			from (values (0), (2), (6.8), ('4'), ('x'), (x'33'), (null));
+		create view v as select rowid id, *, 5 + abs(random() % 99) / 100.0 dice, (select 5) five from t`)
+	for _, from := range []string{"v, %s where", "v left join %s on", "v left join %s where", "%s join v on"} {
+		for _, x := range []string{"a", "r", "s", "-a + 7", "dice", "dice + 1", "case when id then dice end", "five"} {
+			for _, arguments := range []string{"(X, 9)", "(0, X)", "(0, 9, X)"} {
+				query := "select id, value from " +
+					fmt.Sprintf(from, "generate_series"+strings.ReplaceAll(arguments, "X", x)) +
+					" %svalue = id or value = 0 or value > 4 order by 1, 2"
+				got, want := rowsOf(t, e, fmt.Sprintf(query, "")), rowsOf(t, e, fmt.Sprintf(query, "+"))
+				if got != want {
+					t.Errorf("%s: got %q, want %q", query, got, want)
+				}
+			}
+		}
+	}
+}
+
 // Four times the rows take about four times the steps.
 func TestSeriesJoinsAreLinear(t *testing.T) {
 	t.Parallel()
@@ -196,6 +218,8 @@ func TestSeriesJoinsAreLinear(t *testing.T) {
 		"generate_series(1, N) a join generate_series(1, N + 0) b using (value)",
 		"t left join generate_series(1, N + 0) on value = number",
 		"t left join generate_series(1, N) on value = number or value = at",
+		"t left join generate_series(1, N + 0.5) on value = number or value = at",
+		"t join generate_series(number, N) on value = number or value = at",
 		"t, generate_series(number, number + 2) where value in (select at from t)",
 	} {
 		steps := func(n string) int64 {
