@@ -76,8 +76,8 @@ func (d *drop) isCopy(other storedTable, columns []string) (bool, error) {
 	named := model.HasAffixes(other.name, d.table.name, newAffixes) ||
 		model.HasAffixes(d.table.name, other.name, oldAffixes)
 	trustsName := d.isChecked
-	if named && d.isNarrowed && len(shared) == 0 { // any row may have come from the table, with converted values
-		if trustsName, err = d.holds("EXISTS (SELECT 1 FROM %s)", other); err != nil {
+	if named && d.isNarrowed && len(shared) == 0 {
+		if trustsName, err = d.maySucceed(other); err != nil {
 			return false, err
 		}
 	}
@@ -98,6 +98,17 @@ func (d *drop) isCopy(other storedTable, columns []string) (bool, error) {
 		return d.holds("%s AND %s", d.sameRows(other, shared), sameCount)
 	}
 	return d.holds("%s", d.sameRows(other, shared))
+}
+
+// maySucceed reports whether a table without a common column may take the place of the table. Any of its rows may be a
+// converted one. If it is filled later, it needs a key to which the children can refer, and is no child itself.
+func (d *drop) maySucceed(other storedTable) (bool, error) {
+	rows, err := d.query(fmt.Sprintf(`SELECT 1 WHERE EXISTS (SELECT 1 FROM %s)
+		OR (EXISTS (SELECT 1 FROM builtin.pragma_table_info(?1, ?2) WHERE pk)
+			OR EXISTS (SELECT 1 FROM builtin.pragma_index_list(?1, ?2) WHERE "unique"))
+		AND NOT EXISTS (SELECT 1 FROM builtin.pragma_foreign_key_list(?1, ?2) WHERE lower("table") = ?3)`, other),
+		other.name, other.schema, d.table.name)
+	return len(rows) > 0, err
 }
 
 // sameRows returns the condition that another table has rows, and that the table has the first ones too.

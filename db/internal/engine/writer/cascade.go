@@ -23,7 +23,7 @@ type cascade struct {
 	views []string
 	// newer contains the folded names of the tables that were created after it, and that its actions do not reach.
 	newer []string
-	// unlike contains the newer tables that share no column name with it.
+	// unlike contains the newer tables that have neither a column name of it nor its rows.
 	unlike   []string
 	children []changedChild
 }
@@ -123,7 +123,7 @@ func (w *Writer) beginCascade() (*cascade, error) {
 	return c, err
 }
 
-// unlikeNewer returns the newer stored tables of users that share no column name with one that is about to be dropped.
+// unlikeNewer returns the newer stored tables of users that do not resemble one that is about to be dropped.
 func (w *Writer) unlikeNewer(table string) ([]string, error) {
 	stored, err := w.definitionTexts(newerTables+" AND rootpage AND substr(name, 1, 7) <> 'sqlite_'", table)
 	if err != nil {

@@ -88,6 +88,10 @@ func TestCascades(t *testing.T) {
 		narrowed + "reload":               {other + "insert into x values (7, 8, 9)", refill + "insert into c select k from x", false},
 		narrowed + "reload with old keys": {seeded, refill + "insert into c select k from x", false},
 		"reload without children":         {copied, refill + "insert into c select k from x where 0", true},
+		"literal backup, new child": {"create table x as select id k, n l from p",
+			refill + "insert into c select min(k) from x", true},
+		narrowed + "reload with other values": {"create table x(k, l); insert into x values (1, 'a'), (2, 'c')",
+			refill + "insert into c select min(k) from x", false},
 		"backup as JSON": {"create table x as select json_array(id) doc from p",
 			again + "insert into p select doc ->> 0 from x", true},
 

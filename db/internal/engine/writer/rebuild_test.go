@@ -179,7 +179,7 @@ func contentOf(f *fixture, conn *sqlite.Conn) (content []string) {
 	return content
 }
 
-// In version 7 the name of a copy suffices. Later it also needs a row, or a column of the table.
+// In version 7 the name of a copy suffices. Later it also needs a row, a key, or a column of the table.
 func TestNamedCopy(t *testing.T) {
 	t.Parallel()
 	for definition, posts := range map[string]map[uint32]int64{
@@ -188,6 +188,9 @@ func TestNamedCopy(t *testing.T) {
 		"(name, a, b)":       {6: 0, 7: 2, 8: 2},
 		"as select 'x' a, id b from user where id = 40":  {6: 0, 7: 2, 8: 2},
 		"as select -id a, name b from user where id = 2": {6: 0, 7: 2, 8: 2},
+		"(k integer primary key, a)":                     {6: 0, 7: 2, 8: 2},
+		"(k unique)":                                     {6: 0, 7: 2, 8: 2},
+		"(k primary key references User)":                {6: 0, 7: 2, 8: 0},
 		"as select -id a from user":                      {6: 2, 7: 2, 8: 2},
 	} {
 		for version, want := range posts {
