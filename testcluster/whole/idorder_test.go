@@ -28,7 +28,8 @@ func TestIDsFollowCommits(t *testing.T) {
 			{"always-concurrent", "begin", "", keyed, lease / 2, true, false},
 			{"always-concurrent", "begin", concurrent, keyed, lease / 2, true, false},
 			{"always-concurrent", "begin", "begin exclusive", keyed, lease / 2, false, true},
-			{"always-concurrent", "begin", "begin", keyed, 2 * lease, false, true},
+			{"always-concurrent", "begin", "begin", keyed, 2 * lease, true, false},
+			{"always-concurrent", "begin", "begin", keyed, 7 * lease, false, true},
 			{"always-concurrent", "begin", "", keyed, 2 * lease, false, true},
 			{"concurrent", "begin", "begin", keyed, lease / 2, true, false},
 			{"always-concurrent", "begin", "begin", hidden, lease / 2, false, false},
@@ -131,6 +132,23 @@ func TestRetriedInsertCommits(t *testing.T) {
 				c.expectNoGaps("event")
 			}
 		}
+	})
+}
+
+// TestPausingInsertsCommit proves that two transactions which pause after their inserts do not take the same id.
+func TestPausingInsertsCommit(t *testing.T) {
+	t.Parallel()
+	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
+		c.setTransactions("always-concurrent")
+		c.Leader().Exec("create table event(id integer primary key)")
+		committed := make(chan bool)
+		for _, client := range []*Client{c.Client(c.Leader().number), c.Client(c.Follower().number)} {
+			go func() { committed <- c.insertSlowly(client, "begin", 4*lease, "insert into event values(null)") }()
+		}
+		if first, second := <-committed, <-committed; !first || !second {
+			c.Errorf("the transactions commit: %t and %t", first, second)
+		}
+		c.expectNoGaps("event")
 	})
 }
 

@@ -146,7 +146,7 @@ func (m *Manager) checkLeases(o *Owner) time.Duration {
 		if !isIdle || !r.conflicts(held) {
 			return false
 		}
-		left := lease - time.Since(since)
+		left := r.leaseOf(held) - time.Since(since)
 		if left > 0 {
 			next = min(next, left)
 		}
@@ -156,6 +156,15 @@ func (m *Manager) checkLeases(o *Owner) time.Duration {
 		k.admit()
 	}
 	return next
+}
+
+// leaseOf returns how long r waits for an idle transaction. If both would generate the same key, one of them is
+// certain to fail after the wait.
+func (r *request) leaseOf(held *request) time.Duration {
+	if r.owner.OrdersIDs && held.owner.OrdersIDs && held.profile.generatesKeys {
+		return maxWait
+	}
+	return lease
 }
 
 // noteEnd learns from a request that was held until the end of its transaction whether intents help at this lock.
