@@ -15,7 +15,7 @@ const (
 	// smallText is the size in bytes up to which the body and the answer of a request are not counted. The number of sessions
 	// limits their memory.
 	smallText = 64 << 10
-	// memoryStep is the maximum number of bytes that a growing text takes in advance.
+	// memoryStep is the minimum number of bytes that a growing text takes at once.
 	memoryStep = 1 << 20
 	// A request that has memory waits for more at most memoryWaits times for memoryWait.
 	memoryWait  = 300 * time.Millisecond
@@ -42,12 +42,21 @@ type memory struct {
 	exhausted    bool // the request does not wait again
 }
 
-// cover takes memory for a text of a size in bytes. taken is a field of m.
-func (m *memory) cover(ctx context.Context, taken *int, size int) error {
+// grow is cover for a text whose final size is unknown. With small steps, many requests would each get a part of what
+// they need, and wait for each other. The holder of a lock need not wait, and spares the overdraft.
+func (m *memory) grow(ctx context.Context, taken *int, size int) error {
+	if m.holdsLock {
+		return m.cover(ctx, taken, size, min(*taken/2, memoryStep))
+	}
+	return m.cover(ctx, taken, size, memoryStep)
+}
+
+// cover takes memory for a text of a size in bytes, at least step bytes at once. taken is a field of m.
+func (m *memory) cover(ctx context.Context, taken *int, size, step int) error {
 	if size <= max(*taken, smallText) {
 		return nil
 	}
-	more := max(size-*taken, min(*taken/2, memoryStep))
+	more := max(size-*taken, step)
 	if m.exhausted = m.exhausted || m.hold(ctx, more) != nil; m.exhausted {
 		return refuse(http.StatusTooManyRequests, "TOO_MANY_REQUESTS",
 			"the requests and answers of this user, or of all users, need too much memory (limits user_bytes and --memory): send fewer large ones at a time")
@@ -127,7 +136,7 @@ type countedBody struct {
 func (b *countedBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	b.size = min(b.size+n, MaxBodyBytes)
-	if failed := b.memory.cover(b.ctx, &b.memory.body, b.size); failed != nil {
+	if failed := b.memory.grow(b.ctx, &b.memory.body, b.size); failed != nil {
 		return n, failed
 	}
 	return n, err

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -105,4 +107,33 @@ func TestBodyCountsItsSize(t *testing.T) {
 		}
 	})
 	s.expect("POST", "/nest/", with(token, body, "Content-Type", "application/json"), http.StatusOK, "")
+}
+
+// Texts of unknown size that do not fit into the limit together take turns, instead of each getting a part.
+func TestGrowingTextsTakeTurns(t *testing.T) {
+	o := whole.Options{Nodes: 1, Configure: func(_ int, c *db.Config) { c.Limits.UserBytes = 2 << 20 }}
+	atNodeAndProxy(t, o, func(c *whole.Cluster, a *application) {
+		var clients sync.WaitGroup
+		for range 30 {
+			body, upload := io.Pipe()
+			clients.Go(func() {
+				defer upload.Close()
+				for _, part := range append(slices.Repeat([]string{strings.Repeat(" ", 1e5)}, 8), `{"requests":[]}`) {
+					if _, err := io.WriteString(upload, part); err != nil {
+						return // the request was refused
+					}
+					time.Sleep(time.Millisecond)
+				}
+			})
+			clients.Go(func() {
+				defer body.Close()
+				w, r := httptest.NewRecorder(), httptest.NewRequest("POST", "http://localhost/v2/pipeline", body)
+				bearer(a.token)(r)
+				if a.api.ServeHTTP(w, r); w.Code != http.StatusOK {
+					c.Errorf("%d %s", w.Code, w.Body)
+				}
+			})
+		}
+		clients.Wait()
+	})
 }

@@ -142,7 +142,8 @@ func (a *API) requireUser(next http.Handler, accepted bodies) http.Handler {
 		if hasStreams && (r.ContentLength < 0 || r.ContentLength > smallText) {
 			opened.memory.holdsLock = streams.HoldsLock(r)
 		}
-		if err := opened.memory.cover(r.Context(), &opened.memory.body, int(min(r.ContentLength, MaxBodyBytes))); err != nil {
+		size := int(min(r.ContentLength, MaxBodyBytes))
+		if err := opened.memory.cover(r.Context(), &opened.memory.body, size, 0); err != nil {
 			writeError(w, err)
 			return
 		}

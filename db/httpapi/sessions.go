@@ -160,7 +160,7 @@ func databaseOf(r *http.Request) string {
 // end of the request releases it. requireUser must have accepted the request.
 func holdAnswer(r *http.Request, size int) error {
 	opened := r.Context().Value(sessionKey{}).(*openedSession)
-	return opened.memory.cover(r.Context(), &opened.memory.answer, size)
+	return opened.memory.grow(r.Context(), &opened.memory.answer, size)
 }
 
 // noteLockHolder tells that other requests may wait for the transaction of a request that requireUser has accepted.
