@@ -117,3 +117,21 @@ func TestOneReadiness(t *testing.T) {
 		stopping.Exec("insert into t values(1)")
 	})
 }
+
+// A script may stop several voters at once, and remove them before they are gone.
+func TestRemoveStoppingVoters(t *testing.T) {
+	whole.Start(t, whole.Options{}, func(c *whole.Cluster) {
+		leader := c.Leader()
+		others := []*whole.Node{c.Node((leader.Number() + 1) % 3), c.Node((leader.Number() + 2) % 3)}
+		for _, n := range others {
+			n.DB().Withdraw(c.Context())
+		}
+		for _, n := range others {
+			if _, err := leader.Control("remove", n.DB().Name()); err != nil {
+				c.Error(err)
+			}
+			n.Kill()
+		}
+		leader.Exec("create table t(x)")
+	})
+}

@@ -126,7 +126,9 @@ func (mg *Manager) checkMajority(ctx context.Context, leaves, comes raft.ID) *fa
 			leaves, having, len(after), behind[0])
 	}
 	current := slices.DeleteFunc(slices.Clone(after), func(id raft.ID) bool { return slices.Contains(behind, id) })
-	if stopping := mg.stopping(ctx, current...); len(current)-len(stopping) <= len(after)/2 {
+	stopping := mg.stopping(ctx, current...)
+	// The cluster loses the vote of a stopping node anyway.
+	if len(current)-len(stopping) <= len(after)/2 && len(mg.stopping(ctx, leaves)) == 0 {
 		return fault.Protocol("without node %d, the majority would need node %d, which is stopping: "+
 			"wait until it is back", leaves, stopping[0])
 	}
