@@ -52,8 +52,8 @@ func (c *Conn) noteBegun(o *TxOptions, done *sqlpb.Done) {
 	if o.isAdaptable() {
 		c.connector.writers.adapts.Store(done.GetAdapted())
 	}
-	if o.isPlain() {
-		c.connector.writers.plainOverlaps.Store(!done.GetExclusive())
+	if o.isPlain() && c.waits && c.connector.config.RepeatTransactions {
+		c.connector.holders.notePlain(done)
 	}
 }
 
@@ -99,7 +99,7 @@ func (c *Conn) begin(ctx context.Context, o TxOptions) error {
 	if call.stake = waiting.WorkAtLeader; o.ReadOnly || call.within {
 		call.stake = c.readStake(o.Level)
 	}
-	call.frame = func(ctx context.Context, id uint64) *sqlpb.ClientFrame { return c.beginFrame(ctx, id, &o) }
+	call.frame = func(ctx context.Context, id uint64) *sqlpb.ClientFrame { return call.beginFrame(ctx, id, &o) }
 	results, err := call.run(ctx)
 	if err != nil {
 		return err
@@ -110,15 +110,17 @@ func (c *Conn) begin(ctx context.Context, o TxOptions) error {
 	}
 	results.NextResult()
 	c.tx.readOnly, c.tx.snapshot, c.tx.unused = o.ReadOnly, results.Done().Index, &o
+	c.tx.immediate = o.Immediate
 	return results.Close()
 }
 
 // beginFrame returns the frame that begins a transaction.
-func (c *Conn) beginFrame(ctx context.Context, id uint64, o *TxOptions) *sqlpb.ClientFrame {
+func (r *call) beginFrame(ctx context.Context, id uint64, o *TxOptions) *sqlpb.ClientFrame {
+	c := r.conn
 	begin := &sqlpb.Begin{Id: id, ReadOnly: o.ReadOnly, Immediate: o.Immediate, Level: levels[cmp.Or(o.Level, c.level)], MinIndex: c.Index(),
 		TimeoutMs: milliseconds(max(c.busyTimeout, c.connector.config.BusyTimeout)), MaxStalenessMs: milliseconds(c.connector.config.MaxStaleness), SessionValues: c.values,
 		Concurrent: o.Concurrent && !o.ReadOnly, Exclusive: o.Exclusive && !o.ReadOnly, Provisional: !o.ReadOnly,
-		LockTimeoutMs: milliseconds(c.busyTimeout), Adaptable: o.isAdaptable(), Brief: o.brief}
+		LockTimeoutMs: milliseconds(c.busyTimeout), Adaptable: o.isAdaptable(), Brief: o.brief, OnlyTerm: r.onlyTerm()}
 	if c.queued > 0 {
 		begin.LockTimeoutMs = milliseconds(c.lockTimeout() - c.queued)
 	}

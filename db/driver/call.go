@@ -50,8 +50,10 @@ type call struct {
 	stake      waiting.Stake
 	departures int
 	leftAt     time.Time
-	// onlyUnlocks is set for the commit of a transaction that has only read.
+	// onlyUnlocks is set for the commit of a transaction that has only read, and has not asked for the lock.
 	onlyUnlocks bool
+	// hasAwaitedHolders is set by awaitHolders.
+	hasAwaitedHolders bool
 	// blank contains the options of the request's transaction if that can begin again at another node, or nil.
 	blank *TxOptions
 	// streamLost is set if the last attempt ended with the loss of its stream.
@@ -104,6 +106,12 @@ func (r *call) run(ctx context.Context) (*Results, error) {
 			if r.lostAt.IsZero() {
 				r.lostAt = time.Now()
 			}
+		}
+		if refused != nil && refused.term != 0 && !r.hasAwaitedHolders {
+			if r.awaitHolders(ctx, refused.term); ctx.Err() != nil {
+				return nil, r.finalError(ctx, contextEnded(ctx), nil)
+			}
+			continue
 		}
 		if r.cameTooEarly(refused) {
 			if err := r.conn.connector.awaitStart(ctx); err != nil {
@@ -265,7 +273,7 @@ func (r *call) send(ctx context.Context) error {
 	r.cancel.start(ctx, c, r.id)
 	frames := []*sqlpb.ClientFrame{request}
 	if r.begin != nil {
-		frames = []*sqlpb.ClientFrame{c.beginFrame(ctx, r.beginID, r.begin), request}
+		frames = []*sqlpb.ClientFrame{r.beginFrame(ctx, r.beginID, r.begin), request}
 	}
 	err := c.send(c.stream, frames...)
 	r.cancel.sent()

@@ -44,7 +44,7 @@ func (c *Conn) Commit(ctx context.Context) error {
 		// The session may now move to other nodes with its id, because the write number identifies the commit.
 		c.tx, c.outcomePending, call.numbered = txStatus{}, true, true
 	}
-	call.frame, call.onlyUnlocks = call.commitFrame, begun.state == TxOpen && !begun.provisional
+	call.frame, call.onlyUnlocks = call.commitFrame, begun.state == TxOpen && !begun.provisional && !begun.immediate
 	err := call.runWithoutRows(ctx)
 	if call.isSettled() {
 		return nil

@@ -89,6 +89,8 @@ type Conn struct {
 	busyTimeout time.Duration
 	// queued is the part of the busy timeout that the current request has spent in the writerQueue.
 	queued time.Duration
+	// holding is the turn of the transaction among the lockHolders, or nil.
+	holding *turn
 	// waits is set for a session of OpenWaiting.
 	waits bool
 	// streaming are the results of the last request until their last frame was received. Their frames come first on the

@@ -97,6 +97,7 @@ type Error struct {
 
 	cause error  // of errors that the driver created
 	index uint64 // of the log entry that failed; zero if the error concerns a single attempt
+	term  uint64 // in which the attempt was refused, see lockHolders
 }
 
 func (e *Error) Error() string { return e.Message }
@@ -193,7 +194,7 @@ func wireError(e *sqlpb.Error) *Error {
 	// A newer server may send values that this driver does not know.
 	class, retry := cmp.Or(classes[e.Class], ClassProtocol), cmp.Or(retries[e.Retry], RetryNever)
 	converted := &Error{Code: int(e.Code), ExtendedCode: int(e.ExtendedCode), Message: e.Message, Offset: int(e.Offset),
-		Class: class, Retry: retry, SQL: e.Sql, Statement: int(e.Statement), index: e.Index}
+		Class: class, Retry: retry, SQL: e.Sql, Statement: int(e.Statement), index: e.Index, term: e.Term}
 	if e.Applied {
 		converted.markExecuted()
 	}

@@ -80,13 +80,9 @@ func (c *Conn) beginRecorded(ctx context.Context, o TxOptions) error {
 	return err
 }
 
-// keepsLock reports whether the transaction is taken for exclusive. A plain one is only in a session that waits, such
-// as a proxy's: other programs choose by Config.TxLock whether the order is worth a lower rate of transactions.
+// keepsLock reports whether the transaction is known to be exclusive. One of the cluster's default kind is not.
 func (j *journal) keepsLock() bool {
 	o := j.options
-	if o.isPlain() {
-		return j.conn.waits && !j.conn.connector.writers.plainOverlaps.Load()
-	}
 	return !o.ReadOnly && (o.Exclusive || o.Immediate) && !(o.isAdaptable() && j.conn.connector.writers.adapts.Load())
 }
 
@@ -112,8 +108,13 @@ func (j *journal) rest() {
 	j.conn.journal, j.conn.queued = j, 0
 	if !j.keepsLock() { // it has taken its turn before the setting was known
 		j.turn.leave()
-	} else if j.turn != nil {
-		j.idle = time.AfterFunc(idleTurn, j.turn.leave)
+	}
+	j.joinHolders()
+	if turn, holding := j.turn, j.conn.holding; turn != nil || holding != nil {
+		j.idle = time.AfterFunc(idleTurn, func() {
+			turn.leave()
+			holding.leave()
+		})
 	}
 }
 
@@ -124,11 +125,12 @@ func (j *journal) wake() {
 	}
 }
 
-// yield releases the turn.
+// yield releases the turns.
 func (j *journal) yield() {
 	j.wake()
 	j.turn.leave()
-	j.turn, j.hasQueued = nil, false
+	j.conn.holding.leave()
+	j.turn, j.hasQueued, j.conn.holding = nil, false, nil
 }
 
 // end removes the journal from its Conn. j may be nil.
@@ -162,6 +164,10 @@ func (j *journal) execute(ctx context.Context, request packedRequest) (*Results,
 		j.yield()
 	}
 	j.record(request, results, whole, err)
+	if takesLock && j.conn.journal != nil { // the first entry makes it one of the lockHolders
+		j.wake()
+		j.rest()
+	}
 	return results, err
 }
 

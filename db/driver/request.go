@@ -136,6 +136,7 @@ func (c *Conn) executePacked(ctx context.Context, r packedRequest) (*Results, er
 			Id: id, Statements: r.statements, Atomic: r.atomic, Level: levels[r.level], Seq: call.seq, TimeoutMs: c.timeoutMs(ctx),
 			MaxStalenessMs: milliseconds(r.maxStaleness), ReadOnly: r.readOnly, Heavy: r.heavy, InTransaction: inTransaction,
 			Repeated: call.unknown != nil, SessionValues: call.values, Key: r.key, Acknowledged: r.acknowledged,
+			OnlyTerm: call.onlyTerm(),
 		}
 		if wanted == LevelSession {
 			f.execute.MinIndex = c.Index()

@@ -40,6 +40,8 @@ type txStatus struct {
 	state TxState
 	// readOnly is set if the transaction reads a snapshot. The result of its end does not matter.
 	readOnly bool
+	// immediate is set if the program has asked for the lock, which it may use as a mutex.
+	immediate bool
 	// snapshot is the index of the last entry of the database that a read-only transaction sees.
 	snapshot uint64
 	// provisional is set from the first write on. Results may then depend on commits that a lost leader takes with it.

@@ -27,9 +27,6 @@ type writerQueue struct {
 	// adapts reports that sql.transactions was always-concurrent when the newest adaptable transaction began. Such
 	// transactions then take no turn, so that they overlap.
 	adapts atomic.Bool
-	// plainOverlaps reports that the node has not called the newest plain transaction exclusive, which nodes before
-	// 0.7.0 never do. Such transactions then take no turn.
-	plainOverlaps atomic.Bool
 	// immediates counts the immediate transactions that have begun.
 	immediates atomic.Uint64
 
@@ -95,13 +92,18 @@ func (t *turn) leave() {
 	}
 }
 
-// awaitTurn waits for the other writers of the Connector, and leaves a quarter of timeout for the wait at the node.
+// awaitTurn waits for the other writers of the Connector.
 func (c *Conn) awaitTurn(ctx context.Context, shared bool, timeout time.Duration) (t *turn) {
+	t, c.queued = c.connector.writers.enter(ctx, shared, turnLimit(ctx, timeout))
+	return t
+}
+
+// turnLimit leaves a quarter of the time for the wait at the node.
+func turnLimit(ctx context.Context, timeout time.Duration) time.Duration {
 	if deadline, has := ctx.Deadline(); has {
 		timeout = min(timeout, max(time.Until(deadline), 0))
 	}
-	t, c.queued = c.connector.writers.enter(ctx, shared, timeout-timeout/4)
-	return t
+	return timeout - timeout/4
 }
 
 // executeInTurn executes a write outside of a transaction.

@@ -9,22 +9,64 @@ import (
 	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
-// Writers that wait in the proxy do not take the rowid of a transaction that it has to replay.
+// Writers of the proxy do not take the rowid of a transaction that it has to replay, whether they have waited at the
+// lost leader or come later.
 func TestProxyReplayGoesFirst(t *testing.T) {
-	for begin, end := range map[string]string{"begin": "commit", "savepoint s": "release s"} {
+	for begin, end := range map[string]string{"begin": "commit", "savepoint s": "release s", "begin immediate": "end"} {
 		withProxy(t, func(c *whole.Cluster, a *application) {
-			a.must(begin, "insert into t values(1)")
-			var others sync.WaitGroup
-			others.Go(func() { a.another().must("insert into t values(2)") })
-			others.Go(func() { a.another().must(begin, "insert into t values(3)", end) })
-			time.Sleep(100 * time.Millisecond)
-			c.Leader().Kill()
-			time.Sleep(3 * time.Second)
-			a.must(end)
-			others.Wait()
-			expectStored(c, 1, 2, 3)
+			for range 3 { // the sessions end up at leaders and at followers
+				a.must("begin", "delete from t", "commit", begin, "insert into t values(1)")
+				var others sync.WaitGroup
+				write := func() {
+					others.Go(func() { a.another().must("insert into t values(2)") })
+					others.Go(func() { a.another().must("begin", "insert into t values(3)", "commit") })
+					others.Go(func() { a.another().must("begin immediate", "insert into t values(4)", "commit") })
+				}
+				write()
+				time.Sleep(100 * time.Millisecond)
+				lost := c.Leader()
+				lost.Kill()
+				time.Sleep(2 * time.Second)
+				write()
+				time.Sleep(time.Second)
+				a.must(end)
+				others.Wait()
+				expectStored(c, 1, 2, 2, 3, 3, 4, 4)
+				lost.Start()
+				time.Sleep(3 * time.Second)
+			}
 		})
 	}
+}
+
+// Each plain transaction of the proxy has its own place in the queue of the leader.
+func TestProxyWaitsAtLeader(t *testing.T) {
+	withProxy(t, func(c *whole.Cluster, a *application) {
+		direct := &application{t: c.T, api: leaderAPI(c), token: a.token}
+		a.must("begin", "insert into t values(1)")
+		var writers sync.WaitGroup
+		for i, writer := range []*application{a.another(), a.another(), direct} {
+			writers.Go(func() { writer.must("begin", fmt.Sprint("update t set a = 10 * a + ", i+2), "commit") })
+			time.Sleep(100 * time.Millisecond)
+		}
+		a.must("commit")
+		writers.Wait()
+		expectStored(c, 1234)
+	})
+}
+
+// A transaction that is abandoned during a failover delays other writers only for some seconds.
+func TestProxyPassesAbandonedHolder(t *testing.T) {
+	withProxy(t, func(c *whole.Cluster, a *application) {
+		a.must("begin", "insert into t values(1)")
+		c.Leader().Kill()
+		begun := time.Now()
+		a.another().must("insert into t values(2)", "insert into t values(3)")
+		if waited := time.Since(begun); waited > 6*time.Second {
+			c.Errorf("the writer has waited for %v", waited)
+		}
+		expectStored(c, 2, 3)
+	})
 }
 
 // Transactions without the lock delay nobody, also just after a change of the setting.

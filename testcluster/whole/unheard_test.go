@@ -179,6 +179,15 @@ func TestSilentMemberWithLock(t *testing.T) {
 			}
 			c.expectWithin("its error", time.Since(begun), 700*time.Millisecond)
 		},
+		"reports the loss of a mutex": func(c *Cluster) {
+			other := c.application(driver.Config{}, c.Leader())
+			tx := c.application(driver.Config{TxLock: driver.TxLockImmediate}, c.Node(2)).begin(nil, "select * from t")
+			c.Node(2).freeze()
+			other.timed(writeOf(1))
+			if err := tx.Commit(); !driver.IsOutage(err) {
+				c.Errorf("the commit of the lost transaction returns %v", err)
+			}
+		},
 		"loses it to a writer of the same pool": func(c *Cluster) {
 			a := c.application(driver.Config{}, c.Node(2))
 			idle, err := a.Conn(c.Context())

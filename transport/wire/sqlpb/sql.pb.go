@@ -11,11 +11,12 @@
 package sqlpb
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1113,7 +1114,8 @@ type Execute struct {
 	Heavy         bool           `protobuf:"varint,13,opt,name=heavy,proto3" json:"heavy,omitempty"` // the request writes for a long time: the leader tries it before all nodes execute it
 	// key identifies a write in place of the session and seq, which must not be zero. All sessions of a user share the keys.
 	Key           string `protobuf:"bytes,14,opt,name=key,proto3" json:"key,omitempty"`
-	Acknowledged  bool   `protobuf:"varint,15,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"` // for level linearizable: the read need not wait for a long entry that has not been acknowledged
+	Acknowledged  bool   `protobuf:"varint,15,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`         // for level linearizable: the read need not wait for a long entry that has not been acknowledged
+	OnlyTerm      uint64 `protobuf:"varint,16,opt,name=only_term,json=onlyTerm,proto3" json:"only_term,omitempty"` // a write outside of a transaction is refused in any other term, see Error.term; zero: in none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1253,6 +1255,13 @@ func (x *Execute) GetAcknowledged() bool {
 	return false
 }
 
+func (x *Execute) GetOnlyTerm() uint64 {
+	if x != nil {
+		return x.OnlyTerm
+	}
+	return 0
+}
+
 // Begin begins a transaction of the session. The requests until Commit are executed as a whole or not at all, and read
 // their own writes. The answer is Done. The first request of a read-write transaction takes the write lock: it waits for
 // the current holder, and blocks all other writers until the transaction ends. If it fails with CLASS_BUSY, the
@@ -1287,7 +1296,8 @@ type Begin struct {
 	Brief bool `protobuf:"varint,15,opt,name=brief,proto3" json:"brief,omitempty"`
 	// order_ids, with concurrent, makes the keys that the transaction generates follow the order of the commits. A relay
 	// sets it if only the setting sql.transactions has made the transaction concurrent.
-	OrderIds      bool `protobuf:"varint,16,opt,name=order_ids,json=orderIds,proto3" json:"order_ids,omitempty"`
+	OrderIds      bool   `protobuf:"varint,16,opt,name=order_ids,json=orderIds,proto3" json:"order_ids,omitempty"`
+	OnlyTerm      uint64 `protobuf:"varint,17,opt,name=only_term,json=onlyTerm,proto3" json:"only_term,omitempty"` // as in Execute, for the first attempt to take the write lock
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1432,6 +1442,13 @@ func (x *Begin) GetOrderIds() bool {
 		return x.OrderIds
 	}
 	return false
+}
+
+func (x *Begin) GetOnlyTerm() uint64 {
+	if x != nil {
+		return x.OnlyTerm
+	}
+	return 0
 }
 
 // Commit ends the session's transaction. Done reports that it is committed. A repeated Commit with the same seq, to any
@@ -2025,7 +2042,7 @@ type Done struct {
 	Transaction   Transaction            `protobuf:"varint,7,opt,name=transaction,proto3,enum=rsqld.sql.v1.Transaction" json:"transaction,omitempty"` // after this statement
 	SessionValues *SessionValues         `protobuf:"bytes,8,opt,name=session_values,json=sessionValues,proto3" json:"session_values,omitempty"`       // after this statement; missing: those of the request
 	Adapted       bool                   `protobuf:"varint,9,opt,name=adapted,proto3" json:"adapted,omitempty"`                                       // answers an adaptable Begin: sql.transactions is always-concurrent
-	Exclusive     bool                   `protobuf:"varint,10,opt,name=exclusive,proto3" json:"exclusive,omitempty"`                                  // answers a Begin: the transaction keeps the write lock once it has it
+	LockTerm      uint64                 `protobuf:"varint,10,opt,name=lock_term,json=lockTerm,proto3" json:"lock_term,omitempty"`                    // answers a Begin whose transaction keeps the write lock once it has it: the current term
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2123,11 +2140,11 @@ func (x *Done) GetAdapted() bool {
 	return false
 }
 
-func (x *Done) GetExclusive() bool {
+func (x *Done) GetLockTerm() uint64 {
 	if x != nil {
-		return x.Exclusive
+		return x.LockTerm
 	}
-	return false
+	return 0
 }
 
 type Error struct {
@@ -2146,6 +2163,7 @@ type Error struct {
 	SessionValues *SessionValues         `protobuf:"bytes,12,opt,name=session_values,json=sessionValues,proto3" json:"session_values,omitempty"`       // after this error; missing: those of the request or of the previous Done
 	Applied       bool                   `protobuf:"varint,13,opt,name=applied,proto3" json:"applied,omitempty"`                                       // the request was executed, and only rows of its answer are missing
 	Seen          uint64                 `protobuf:"varint,14,opt,name=seen,proto3" json:"seen,omitempty"`                                             // the error may show the entries up to this index, so later reads of the session must include them
+	Term          uint64                 `protobuf:"varint,15,opt,name=term,proto3" json:"term,omitempty"`                                             // this attempt was not executed, because this is the current term and only_term is another
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2278,6 +2296,13 @@ func (x *Error) GetSeen() uint64 {
 	return 0
 }
 
+func (x *Error) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
 // Moved reports a new leader, or a change of the members or of their readiness. It may arrive between any two frames.
 type Moved struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2399,7 +2424,7 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\bdatabase\x18\v \x01(\tR\bdatabase\x12\x1f\n" +
 	"\vdatabase_id\x18\f \x01(\x04R\n" +
 	"databaseId\x12'\n" +
-	"\x0fformer_clusters\x18\r \x03(\fR\x0eformerClusters\"\xfd\x03\n" +
+	"\x0fformer_clusters\x18\r \x03(\fR\x0eformerClusters\"\x9a\x04\n" +
 	"\aExecute\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x127\n" +
 	"\n" +
@@ -2419,7 +2444,8 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x0esession_values\x18\f \x01(\v2\x1b.rsqld.sql.v1.SessionValuesR\rsessionValues\x12\x14\n" +
 	"\x05heavy\x18\r \x01(\bR\x05heavy\x12\x10\n" +
 	"\x03key\x18\x0e \x01(\tR\x03key\x12\"\n" +
-	"\facknowledged\x18\x0f \x01(\bR\facknowledged\"\xa3\x04\n" +
+	"\facknowledged\x18\x0f \x01(\bR\facknowledged\x12\x1b\n" +
+	"\tonly_term\x18\x10 \x01(\x04R\bonlyTerm\"\xc0\x04\n" +
 	"\x05Begin\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tread_only\x18\x02 \x01(\bR\breadOnly\x12)\n" +
@@ -2440,7 +2466,8 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x0flock_timeout_ms\x18\r \x01(\rR\rlockTimeoutMs\x12\x1c\n" +
 	"\tadaptable\x18\x0e \x01(\bR\tadaptable\x12\x14\n" +
 	"\x05brief\x18\x0f \x01(\bR\x05brief\x12\x1b\n" +
-	"\torder_ids\x18\x10 \x01(\bR\borderIds\"I\n" +
+	"\torder_ids\x18\x10 \x01(\bR\borderIds\x12\x1b\n" +
+	"\tonly_term\x18\x11 \x01(\x04R\bonlyTerm\"I\n" +
 	"\x06Commit\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x1d\n" +
@@ -2479,7 +2506,7 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x04Rows\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x16\n" +
-	"\x06packed\x18\x03 \x01(\fR\x06packed\"\xda\x02\n" +
+	"\x06packed\x18\x03 \x01(\fR\x06packed\"\xd9\x02\n" +
 	"\x04Done\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12#\n" +
 	"\rrows_affected\x18\x02 \x01(\x03R\frowsAffected\x12$\n" +
@@ -2489,9 +2516,9 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x05wrote\x18\x06 \x01(\bR\x05wrote\x12;\n" +
 	"\vtransaction\x18\a \x01(\x0e2\x19.rsqld.sql.v1.TransactionR\vtransaction\x12B\n" +
 	"\x0esession_values\x18\b \x01(\v2\x1b.rsqld.sql.v1.SessionValuesR\rsessionValues\x12\x18\n" +
-	"\aadapted\x18\t \x01(\bR\aadapted\x12\x1c\n" +
-	"\texclusive\x18\n" +
-	" \x01(\bR\texclusive\"\xcd\x03\n" +
+	"\aadapted\x18\t \x01(\bR\aadapted\x12\x1b\n" +
+	"\tlock_term\x18\n" +
+	" \x01(\x04R\blockTerm\"\xe1\x03\n" +
 	"\x05Error\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12)\n" +
 	"\x05class\x18\x02 \x01(\x0e2\x13.rsqld.sql.v1.ClassR\x05class\x12\x12\n" +
@@ -2507,7 +2534,8 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x05index\x18\v \x01(\x04R\x05index\x12B\n" +
 	"\x0esession_values\x18\f \x01(\v2\x1b.rsqld.sql.v1.SessionValuesR\rsessionValues\x12\x18\n" +
 	"\aapplied\x18\r \x01(\bR\aapplied\x12\x12\n" +
-	"\x04seen\x18\x0e \x01(\x04R\x04seen\"O\n" +
+	"\x04seen\x18\x0e \x01(\x04R\x04seen\x12\x12\n" +
+	"\x04term\x18\x0f \x01(\x04R\x04term\"O\n" +
 	"\x05Moved\x12\x16\n" +
 	"\x06leader\x18\x01 \x01(\x04R\x06leader\x12.\n" +
 	"\amembers\x18\x02 \x03(\v2\x14.rsqld.sql.v1.MemberR\amembers*l\n" +

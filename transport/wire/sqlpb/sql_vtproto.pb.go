@@ -6,9 +6,10 @@ package sqlpb
 
 import (
 	fmt "fmt"
+	io "io"
+
 	protohelpers "github.com/planetscale/vtprotobuf/protohelpers"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
-	io "io"
 )
 
 const (
@@ -790,6 +791,13 @@ func (m *Execute) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.OnlyTerm != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.OnlyTerm))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x80
+	}
 	if m.Acknowledged {
 		i--
 		if m.Acknowledged {
@@ -941,6 +949,13 @@ func (m *Begin) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.OnlyTerm != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.OnlyTerm))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x88
 	}
 	if m.OrderIds {
 		i--
@@ -1599,13 +1614,8 @@ func (m *Done) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.Exclusive {
-		i--
-		if m.Exclusive {
-			dAtA[i] = 1
-		} else {
-			dAtA[i] = 0
-		}
+	if m.LockTerm != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LockTerm))
 		i--
 		dAtA[i] = 0x50
 	}
@@ -1706,6 +1716,11 @@ func (m *Error) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Term != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Term))
+		i--
+		dAtA[i] = 0x78
 	}
 	if m.Seen != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Seen))
@@ -2277,6 +2292,9 @@ func (m *Execute) SizeVT() (n int) {
 	if m.Acknowledged {
 		n += 2
 	}
+	if m.OnlyTerm != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.OnlyTerm))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2335,6 +2353,9 @@ func (m *Begin) SizeVT() (n int) {
 	}
 	if m.OrderIds {
 		n += 3
+	}
+	if m.OnlyTerm != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.OnlyTerm))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2567,8 +2588,8 @@ func (m *Done) SizeVT() (n int) {
 	if m.Adapted {
 		n += 2
 	}
-	if m.Exclusive {
-		n += 2
+	if m.LockTerm != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.LockTerm))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2624,6 +2645,9 @@ func (m *Error) SizeVT() (n int) {
 	}
 	if m.Seen != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Seen))
+	}
+	if m.Term != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Term))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4831,6 +4855,25 @@ func (m *Execute) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Acknowledged = bool(v != 0)
+		case 16:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OnlyTerm", wireType)
+			}
+			m.OnlyTerm = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.OnlyTerm |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -5212,6 +5255,25 @@ func (m *Begin) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.OrderIds = bool(v != 0)
+		case 17:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OnlyTerm", wireType)
+			}
+			m.OnlyTerm = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.OnlyTerm |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -6582,9 +6644,9 @@ func (m *Done) UnmarshalVT(dAtA []byte) error {
 			m.Adapted = bool(v != 0)
 		case 10:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Exclusive", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field LockTerm", wireType)
 			}
-			var v int
+			m.LockTerm = 0
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -6594,12 +6656,11 @@ func (m *Done) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				v |= int(b&0x7F) << shift
+				m.LockTerm |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
 			}
-			m.Exclusive = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -6957,6 +7018,25 @@ func (m *Error) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.Seen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 15:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Term", wireType)
+			}
+			m.Term = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Term |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

@@ -31,6 +31,8 @@ type Error struct {
 	Index raft.Index
 	// Seen is an index up to which the error may show entries, although none of them has it. See Session.ErrorFrame.
 	Seen raft.Index
+	// Term is the current term, if the request was refused because it was meant for another one.
+	Term raft.Term
 	// Unprepared reports that SQLite could not prepare the statement, so that nothing was proposed.
 	Unprepared bool
 	// Repeatable reports that the outcome is unknown and that the same write, with the same session and number, may be

@@ -152,7 +152,11 @@ func (e *execution) run(ctx context.Context) *fault.Error {
 // this node, or nil.
 func (e *execution) routeToLeader(ctx context.Context, write bool, unprepared *fault.Error) *fault.Error {
 	return e.session.AtLeader(ctx, func(leader raft.ID, term raft.Term) *fault.Error {
-		var refused *fault.Error
+		refused := e.session.checkTerm(term, e.request.OnlyTerm)
+		if refused != nil && write {
+			e.values = nil // nothing was executed
+			return refused
+		}
 		e.elsewhere = leader != e.server.self.Node
 		if !e.elsewhere {
 			refused = e.runAsLeader(ctx, term, write, unprepared)

@@ -261,6 +261,15 @@ func (s *Session) AtLeader(ctx context.Context, attempt func(leader raft.ID, ter
 	return attempt(leader, term)
 }
 
+// checkTerm refuses a writer that its client has meant for another term. Only the client's own node does so.
+func (s *Session) checkTerm(term raft.Term, only uint64) *fault.Error {
+	if only == 0 || only == uint64(term) || s.Relayed {
+		return nil
+	}
+	return &fault.Error{Class: sqlpb.Class_CLASS_BUSY, Retry: sqlpb.Retry_RETRY_SAME, Offset: -1, Term: term,
+		Message: "the leader has changed: send the request again"}
+}
+
 // Audit logs an action of the session's user that has succeeded.
 func (s *Session) Audit(action, subject string, index raft.Index) {
 	s.server.access.Audit(&s.Account, s.remote, s.Database().Name, action, subject, index, nil)

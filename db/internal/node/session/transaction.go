@@ -59,7 +59,10 @@ func (s *Session) beginTransaction(ctx context.Context, b *sqlpb.Begin) *sqlpb.S
 	}
 	frame := s.doneTransaction(b.Id, index)
 	frame.GetDone().Adapted = s.isAdapted
-	frame.GetDone().Exclusive = !b.ReadOnly && !b.Concurrent && s.Role() >= identity.RoleWrite
+	if !b.ReadOnly && !b.Concurrent && s.Role() >= identity.RoleWrite {
+		_, term, _ := s.server.replica.Leader()
+		frame.GetDone().LockTerm = uint64(term)
+	}
 	return frame
 }
 
@@ -133,9 +136,12 @@ func (s *Session) takeLock(ctx context.Context, b *sqlpb.Begin) (index raft.Inde
 		defer cancel()
 	}
 	failed = s.AtLeader(ctx, func(leader raft.ID, term raft.Term) (failed *fault.Error) {
-		index, failed = s.beginAtLeader(ctx, b, leader, term)
+		if failed = s.checkTerm(term, b.OnlyTerm); failed == nil {
+			index, failed = s.beginAtLeader(ctx, b, leader, term)
+		}
 		return failed
 	})
+	b.OnlyTerm = 0
 	return index, failed
 }
 
