@@ -191,7 +191,7 @@ const snapshotDir = "snapshots"
 // knows which entries it acknowledged and how it voted, and the other nodes rely on both.
 func (n *Node) logError(err error) error {
 	if errors.Is(err, wal.ErrNoLog) {
-		return fmt.Errorf("%s belongs to node %d, but its log is missing (%w): a node without its log must not vote with its old ID; restore wal/, or remove the node from the cluster (`rsqld remove %d`) and join as a new one with an empty --data; "+
+		return fmt.Errorf("%s belongs to node %d, but its log is missing (%w): a node without its log must not vote with its old ID; mount or restore wal/, or remove the node from the cluster (`rsqld remove %d`) and join as a new one with an empty --data; "+
 			"if no majority has a log, `rsqld recover %s` continues with the databases",
 			n.dir.Path, n.self.Node, err, n.self.Node, n.dir.Path)
 	}

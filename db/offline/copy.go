@@ -3,6 +3,7 @@ package offline
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 
 	"github.com/rsqld/rsqld/db/datadir"
@@ -122,8 +123,12 @@ func survey(d *datadir.Dir, self datadir.Node, files wal.Files) (c Copy, err err
 	c.Configuration = raft.ConfigurationAt{Index: c.base.ConfigurationIndex, Configuration: c.base.Configuration}
 	i, err := wal.Inspect(files, d.File("wal"))
 	if errors.Is(err, wal.ErrNoLog) && c.BadRows == nil && c.joined() {
-		c.withoutLog()
-		return c, nil
+		target, noLink := os.Readlink(d.File("wal"))
+		if noLink != nil {
+			c.withoutLog()
+			return c, nil
+		}
+		err = fmt.Errorf("%w, a link to %s: mount its volume, or remove the link if the log is lost", err, target)
 	}
 	if err != nil {
 		c.Unusable, c.EndUnknown, c.Reached = fmt.Errorf("its log cannot be read: %w", err), true, c.Newest

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -176,6 +177,13 @@ func TestRecoverWithoutLog(t *testing.T) {
 		}
 		c.Node(2).Retire()
 		c.Node(3).Retire()
+		link := filepath.Join(c.Node(1).Dir(), "wal")
+		c.must(os.Symlink(filepath.Join(c.TempDir(), "unmounted"), link))
+		found, err := offline.Survey(c.Node(1).Dir())
+		if c.must(err); found.LacksLog || !strings.Contains(fmt.Sprint(found.Unusable), "mount its volume") {
+			c.Errorf("a link to a missing volume counts as a lost log: %v", found.Unusable)
+		}
+		c.must(os.Remove(link))
 		c.Node(1).recoverAlone()
 		c.Node(1).Start()
 		for range 2 {
