@@ -6,9 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// holderWait is how long another process may delay a new connection. Clients would give up before the busy timeout,
-// and never learn the cause.
-const holderWait = time.Second
+// holderWait is how long a new connection waits for another process. It outlasts a brief look at the file, and ends
+// before a client gives up, so that the client learns the cause.
+const holderWait = 4 * time.Second
 
 // awaitOtherProcess returns CodeBusy if another process keeps a lock on the database file.
 func (c *Conn) awaitOtherProcess() error {

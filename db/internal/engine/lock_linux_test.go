@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -70,8 +71,10 @@ func TestOtherProgramHoldsFile(t *testing.T) {
 		if !strings.Contains(fmt.Sprint(err), "other program") || fmt.Sprint(LockedOut(s)) != "[a]" {
 			t.Errorf("got %v and %v", err, LockedOut(s))
 		}
-		noError(t, other.Close())
+		closed := make(chan error, 1)
+		time.AfterFunc(3*time.Second, func() { closed <- other.Close() })
 		rowsOf(t, e, "select * from t")
+		noError(t, <-closed)
 		if names := LockedOut(s); len(names) > 0 {
 			t.Errorf("%v still count as held", names)
 		}
