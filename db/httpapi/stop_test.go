@@ -122,7 +122,7 @@ func TestOneReadiness(t *testing.T) {
 func TestRemoveStoppingVoters(t *testing.T) {
 	whole.Start(t, whole.Options{}, func(c *whole.Cluster) {
 		leader := c.Leader()
-		others := []*whole.Node{c.Node((leader.Number() + 1) % 3), c.Node((leader.Number() + 2) % 3)}
+		others := []*whole.Node{c.Node(leader.Number()%3 + 1), c.Node((leader.Number()+1)%3 + 1)}
 		for _, n := range others {
 			n.DB().Withdraw(c.Context())
 		}

@@ -69,6 +69,7 @@ func archiveCommand() command {
 				"(default: that of a database-scoped user, else default; all of them with --data)")
 			usedBy(flags, "restore", "time", "index", "output", "keep-tokens", "database")
 			usedBy(flags, "restore,snapshot", "data")
+			variablesFor(flags, "restore", "data")
 			onlyWith(flags, "restore", "into", "allow-suspect")
 			usedBy(flags, "verify", "accept-gaps-before")
 			usedBy(flags, "verify,restore", "work")
@@ -93,7 +94,11 @@ func archiveCommand() command {
 
 func (e *Environment) archive(ctx context.Context, t target, o *restoreOptions, args []string) error {
 	if len(args) > 0 && args[0] == "snapshot" {
-		t.data = o.data
+		if hasNode(o.data) {
+			t.data = o.data
+		} else if o.data != "" { // earlier releases have accepted any directory
+			e.warnf("--data is ignored, because %s has no node that this user can read", o.data)
+		}
 		return e.archiveSnapshot(ctx, t, args[1:])
 	}
 	if len(args) > 0 && args[0] == "key" {

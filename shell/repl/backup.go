@@ -162,7 +162,7 @@ func dotDump(ctx context.Context, s *Shell, args []string) (err error) {
 	var o Dump
 	set := func(option, path string) bool {
 		o.Path, o.Force = cmp.Or(path, o.Path), o.Force || option == "--force"
-		return path != "" || option == "--force"
+		return true
 	}
 	o.Patterns, err = parseOptions(args, []string{"--to", "--force"}, map[string]string{"--to": "a file name"}, set)
 	if err == nil && o.Force && o.Path == "" {

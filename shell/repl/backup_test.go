@@ -204,6 +204,7 @@ func TestDump(t *testing.T) {
 	}
 	for line, says := range map[string]string{
 		".dump --to DIR/b.sql": "exists", ".dump --to": "requires a file", ".dump --force": "requires --to", ".dump --tu x": "did you mean --to?",
+		".dump -forc": "did you mean --force?", ".dump --to '' --force": "requires --to",
 	} {
 		if _, told, err := exportShell(t, x, Options{}, strings.ReplaceAll(line, "DIR", dir)); err == nil || !strings.Contains(told, says) {
 			t.Errorf("%s: %v, says %q", line, err, told)

@@ -197,7 +197,7 @@ func parseOptions(
 		option, value, valued := strings.Cut("--"+strings.TrimLeft(args[i], "-"), "=")
 		switch wanted := values[option]; {
 		case !slices.Contains(known, option):
-			return nil, oneOf("option", strings.TrimSuffix(args[i], "="+value), known)
+			return nil, oneOf("option", option, known)
 		case wanted == "" && valued:
 			return nil, fmt.Errorf("%s takes no value", option)
 		case wanted != "" && !valued:

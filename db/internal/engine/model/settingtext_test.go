@@ -2,6 +2,7 @@ package model
 
 import (
 	"maps"
+	"slices"
 	"testing"
 )
 
@@ -21,5 +22,14 @@ func TestSettingsInBytes(t *testing.T) {
 	}
 	if _, err := SettingsInBytes(map[string]string{"sql.max_value_bytes": "off"}); err == nil {
 		t.Error("a limit that always applies was turned off")
+	}
+}
+
+// The entry that drops a database deletes its settings in this order, also on nodes of earlier releases.
+func TestOrderOfDatabaseSettings(t *testing.T) {
+	want := []string{"sql.foreign_keys.a", "sql.long_jobs.a", "sql.transactions.a", "sql.recursive_triggers.a",
+		"sql.like_blobs.a", "sql.quoted_strings.a"}
+	if got := SettingsOf("a"); !slices.Equal(got, want) {
+		t.Errorf("got %v", got)
 	}
 }
