@@ -62,6 +62,7 @@ var differences = []difference{
 	{"a write in a read-only transaction", "readonly database", "`ReadOnly`"},
 	{"mattn: a wrong statement is prepared in a transaction", "prepared true", "`Prepare` within a transaction"},
 	{"modernc: a wrong statement is prepared in a transaction", "prepared true", "`Prepare` within a transaction"},
+	{"a rebuild with foreign keys", "a copy has taken its place", "that would lose child rows"},
 	{"a temporary table", "begin a transaction first", "a temporary table outside"},
 	{"an error after rows", "integer overflow", "rows before an error"},
 	{"mattn: a comment after a query", "int64 1", "several statements"},
