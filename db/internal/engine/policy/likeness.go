@@ -10,7 +10,7 @@ import (
 )
 
 // Unlike returns those stored tables of the main database that share no column name with the table of a prepared
-// DROP TABLE, and that are no literal copy of it. They may still be copies with converted values.
+// DROP TABLE, and that have other rows. They may still be copies with converted values.
 func (p *Preparer) Unlike(tables []string) (unlike []string, err error) {
 	defer model.Suspend(p.Conn).Resume()
 	d := p.newDrop()
@@ -30,21 +30,22 @@ func (p *Preparer) Unlike(tables []string) (unlike []string, err error) {
 	return unlike, nil
 }
 
-// isAlike reports whether another table has one of the table's columns, or as many rows with the same first ones.
+// isAlike reports whether another table has one of the table's columns, or if each of its first rows contains the
+// values of one of the table's rows, in any order.
 func (d *drop) isAlike(other storedTable, columns []string) (bool, error) {
 	theirs, err := d.columnsOf(other)
-	sharesColumn := slices.ContainsFunc(theirs, func(column string) bool { return slices.Contains(columns, column) })
-	if err != nil || sharesColumn || len(theirs) != len(columns) {
-		return sharesColumn, err
+	if err != nil || slices.ContainsFunc(theirs, func(column string) bool { return slices.Contains(columns, column) }) {
+		return true, err
 	}
-	return d.holds("NOT EXISTS (%s EXCEPT %s) AND (SELECT count(*) FROM %s) = (SELECT count(*) FROM %s)",
-		firstRows(d.table, columns), firstRows(other, theirs), d.table, other)
-}
-
-func firstRows(t storedTable, columns []string) string {
-	var names []string
-	for _, column := range columns {
-		names = append(names, sqltext.QuoteName(column))
+	var values, contained []string
+	for _, column := range theirs {
+		values = append(values, "c."+sqltext.QuoteName(column))
 	}
-	return fmt.Sprintf("SELECT * FROM (SELECT %s FROM %s LIMIT %d)", strings.Join(names, ", "), t, comparedRows)
+	list := strings.Join(values, ", ")
+	for _, column := range columns[:min(len(columns), comparedColumns)] {
+		contained = append(contained, fmt.Sprintf("(t.%s IN (%s) OR t.%[1]s IS NULL)", sqltext.QuoteName(column), list))
+	}
+	return d.holds(`EXISTS (SELECT 1 FROM %s) AND NOT EXISTS (SELECT 1 FROM (SELECT %s FROM %[1]s AS c LIMIT %[3]d) AS c
+		WHERE NOT EXISTS (SELECT 1 FROM %s AS t WHERE %s))`,
+		other, list, comparedRows, d.table, strings.Join(contained, " AND "))
 }

@@ -101,12 +101,13 @@ func (d *drop) isCopy(other storedTable, columns []string) (bool, error) {
 }
 
 // maySucceed reports whether a table without a common column may take the place of the table. Any of its rows may be a
-// converted one. If it is filled later, it needs a key to which the children can refer, and is no child itself.
+// converted one. If it is filled later, it needs a key for the children, which does not refer to the table itself.
 func (d *drop) maySucceed(other storedTable) (bool, error) {
 	rows, err := d.query(fmt.Sprintf(`SELECT 1 WHERE EXISTS (SELECT 1 FROM %s)
 		OR (EXISTS (SELECT 1 FROM builtin.pragma_table_info(?1, ?2) WHERE pk)
 			OR EXISTS (SELECT 1 FROM builtin.pragma_index_list(?1, ?2) WHERE "unique"))
-		AND NOT EXISTS (SELECT 1 FROM builtin.pragma_foreign_key_list(?1, ?2) WHERE lower("table") = ?3)`, other),
+		AND NOT EXISTS (SELECT 1 FROM builtin.pragma_foreign_key_list(?1, ?2) WHERE lower("table") = ?3
+			AND "from" IN (SELECT name FROM builtin.pragma_table_info(?1, ?2) WHERE pk))`, other),
 		other.name, other.schema, d.table.name)
 	return len(rows) > 0, err
 }

@@ -90,6 +90,8 @@ func TestCascades(t *testing.T) {
 		"reload without children":         {copied, refill + "insert into c select k from x where 0", true},
 		"literal backup, new child": {"create table x as select id k, n l from p",
 			refill + "insert into c select min(k) from x", true},
+		"rearranged backup, new child": {"create table x as select n l, 0 m, id k from p where id > 1",
+			refill + "insert into c select min(k) from x", true},
 		narrowed + "reload with other values": {"create table x(k, l); insert into x values (1, 'a'), (2, 'c')",
 			refill + "insert into c select min(k) from x", false},
 		"backup as JSON": {"create table x as select json_array(id) doc from p",

@@ -189,6 +189,7 @@ func TestNamedCopy(t *testing.T) {
 		"as select 'x' a, id b from user where id = 40":  {6: 0, 7: 2, 8: 2},
 		"as select -id a, name b from user where id = 2": {6: 0, 7: 2, 8: 2},
 		"(k integer primary key, a)":                     {6: 0, 7: 2, 8: 2},
+		"(k primary key, up references user)":            {6: 0, 7: 2, 8: 2},
 		"(k unique)":                                     {6: 0, 7: 2, 8: 2},
 		"(k primary key references User)":                {6: 0, 7: 2, 8: 0},
 		"as select -id a from user":                      {6: 2, 7: 2, 8: 2},
