@@ -365,6 +365,7 @@ func (r *call) failed(ctx context.Context, err error) error {
 func (r *call) streamError(ctx context.Context, cause error) error {
 	r.cancel.end()
 	r.streamLost = true
+	r.conn.connector.holders.noteLostNode()
 	r.conn.avoid(balance.Lost)
 	switch {
 	case r.within:

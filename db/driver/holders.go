@@ -2,6 +2,7 @@ package driver
 
 import (
 	"context"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -22,12 +23,19 @@ type lockHolders struct {
 	term atomic.Uint64
 }
 
-// notePlain follows the answer to a plain Begin. Only awaitHolders replaces one term by another.
+// notePlain follows the answer to a plain Begin. It replaces no term, because the holders of that may remain.
 func (h *lockHolders) notePlain(done *sqlpb.Done) {
 	if term := done.GetLockTerm(); term == 0 {
 		h.term.Store(0)
 	} else {
 		h.term.CompareAndSwap(0, term)
+	}
+}
+
+// noteLostNode makes the next writers wait as after an election, because that node may have relayed a holder.
+func (h *lockHolders) noteLostNode() {
+	if term := h.term.Load(); term != 0 {
+		h.term.CompareAndSwap(term, math.MaxUint64)
 	}
 }
 
@@ -59,12 +67,14 @@ func (r *call) awaitHolders(ctx context.Context, term uint64) {
 	if h.term.Load() == term {
 		return
 	}
-	t, _ := h.queue.enter(ctx, false, turnLimit(ctx, c.lockTimeout()))
+	t, waited := h.queue.enter(ctx, false, turnLimit(ctx, max(c.lockTimeout()-c.queued, 0)))
 	if t != nil {
 		h.term.Store(term)
 		t.leave()
 	}
 	if r.unknown != nil { // the wait does not shorten the search for the outcome
 		r.lostAt = time.Now()
+	} else if !r.numbered { // a single write has no own limit for the lock
+		c.queued += waited
 	}
 }

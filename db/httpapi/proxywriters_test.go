@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/httpapi"
 	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
@@ -37,6 +39,32 @@ func TestProxyReplayGoesFirst(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The replay also goes first after the loss of a follower that has relayed all writers.
+func TestProxyLosesFollower(t *testing.T) {
+	withProxy(t, func(c *whole.Cluster, a *application) {
+		first, second := c.Node(c.Leader().Number()%3+1), c.Node((c.Leader().Number()+1)%3+1)
+		second.Kill()
+		followers := driver.Config{Addresses: []string{first.Address(), second.Address()}, NoDiscovery: true}
+		var err error
+		if a.api, err = httpapi.NewProxy(followers, httpapi.ProxyOptions{}); err != nil {
+			c.Fatal(err)
+		}
+		defer a.api.Close()
+		a.api.Simulate(c.Connector, c.HTTPTransport())
+		a.must("begin", "insert into t values(1)")
+		var other sync.WaitGroup
+		other.Go(func() { a.another().must("begin", "insert into t values(2)", "commit") })
+		time.Sleep(200 * time.Millisecond)
+		second.Start()
+		time.Sleep(time.Second)
+		first.Kill()
+		time.Sleep(3 * time.Second)
+		a.must("commit")
+		other.Wait()
+		expectStored(c, 1, 2)
+	})
 }
 
 // Each plain transaction of the proxy has its own place in the queue of the leader.
