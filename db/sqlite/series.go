@@ -25,7 +25,7 @@ type series struct {
 	// last is the final value, and stride the difference between two values, which may wrap around.
 	last, stride int64
 	ended        bool
-	// echoes contains copies of the arguments in a plan with seriesEchoes.
+	// echoes contains copies of the arguments that differ from these numbers, in a plan with seriesEchoes.
 	echoes [seriesArguments]uintptr
 }
 
@@ -89,13 +89,15 @@ func seriesFilter(tls *libc.TLS, cursor uintptr, given int32, _ uintptr, _ int32
 		}
 		value := argument(argv, next)
 		next++
-		if given&seriesEchoes != 0 {
+		kind := Type(l.ValueType(tls, value))
+		*field, s.ended = l.ValueInt64(tls, value), s.ended || kind == Null
+		isExact := kind == Integer ||
+			kind == Float && l.ValueDouble(tls, value) == float64(*field) && *field < math.MaxInt64
+		if given&seriesEchoes != 0 && (!isExact || s.step == 0) {
 			if s.echoes[i] = l.Extended.Planner.CopyValue(tls, value); s.echoes[i] == 0 {
 				return lib.SQLITE_NOMEM
 			}
 		}
-		s.ended = s.ended || Type(l.ValueType(tls, value)) == Null
-		*field = l.ValueInt64(tls, value)
 	}
 	s.step = cmp.Or(s.step, 1)
 	wanted := interval{min(s.start, s.stop), max(s.start, s.stop)}

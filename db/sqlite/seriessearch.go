@@ -23,7 +23,7 @@ const (
 
 	conditionShift, conditionBits, maxConditions = seriesArguments + 2, 3, 8
 
-	// With seriesEchoes, the hidden columns return the arguments as they were given.
+	// With seriesEchoes, the hidden columns are equal to the arguments, even to 6.8 or to a step of 0.
 	seriesEchoes = 1 << (conditionShift + maxConditions*conditionBits)
 )
 

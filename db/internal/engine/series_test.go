@@ -157,19 +157,20 @@ func TestSeriesResultsOfVersions(t *testing.T) {
 		l, e := openAt(t, version)
 		l.must(e, "create table t(n); insert into t values (1.5), (3.5)")
 		for from, want := range map[string][2]string{
-			"(0, 6.8) where value = 0 or value > 4":                {"", "0 5 6"},
-			"(0, 6, 0) where value = 0 or value > 4":               {"", "0 5 6"},
-			"(0, n), t where value = 0 or value > 2":               {"", "0 0 3"},
-			"(1, 5) where value = '3'":                             {"3", "3"},
-			"(1, 5) where value is '3'":                            {"3", "3"},
-			"(1, 5) where value between '2' and ' 3e0'":            {"2 3", "2 3"},
-			"(1, 5) where value in (3, '3', 3.0, '4')":             {"3 4", "3 4"},
-			"(1, 5) where value collate nocase in (3, '3')":        {"3", "3"},
-			"(1, 5) where (value, 1) in (values (3, 1), ('3', 1))": {"3", "3"},
-			"(1, 5.5) where value = 3 or value = '3'":              {"3", "3"},
-			"(1, n), t where value in (select '1')":                {"1 1", "1 1"},
-			"(1, 2) where value <> '1'":                            {"2", "1 2"}, // as in sqlite3
-			"(1, 0); insert into s values ('007')":                 {"7", "007"},
+			"(0, 6.8) where value = 0 or value > 4":                    {"", "0 5 6"},
+			"(0, 6, 0) where value = 0 or value > 4":                   {"", "0 5 6"},
+			"(0, n), t where value = 0 or value > 2":                   {"", "0 0 3"},
+			"(1, 6.0) where (value = 1 or value = 6) and value / stop": {"6", "6"},
+			"(1, 5) where value = '3'":                                 {"3", "3"},
+			"(1, 5) where value is '3'":                                {"3", "3"},
+			"(1, 5) where value between '2' and ' 3e0'":                {"2 3", "2 3"},
+			"(1, 5) where value in (3, '3', 3.0, '4')":                 {"3 4", "3 4"},
+			"(1, 5) where value collate nocase in (3, '3')":            {"3", "3"},
+			"(1, 5) where (value, 1) in (values (3, 1), ('3', 1))":     {"3", "3"},
+			"(1, 5.5) where value = 3 or value = '3'":                  {"3", "3"},
+			"(1, n), t where value in (select '1')":                    {"1 1", "1 1"},
+			"(1, 2) where value <> '1'":                                {"2", "1 2"}, // as in sqlite3
+			"(1, 0); insert into s values ('007')":                     {"7", "007"},
 		} {
 			l.must(e, "drop table if exists s; create table s as select value from generate_series"+from)
 			if got := rowsOf(t, e, "select * from s order by 1"); got != want[i] {
