@@ -24,11 +24,13 @@ type profile struct {
 	hasRun, generatesKeys bool
 }
 
+func (p *profile) mayGenerateKeys() bool { return p.inserts && (p.generatesKeys || !p.hasRun) }
+
 // needs returns the mode that a statement requests, and the columns that its transaction will probably reuse. ok is
 // false if it requests nothing. ordersIDs is the field of the Owner.
 func (p *profile) needs(ordersIDs bool) (own mode, intent columns, ok bool) {
 	switch {
-	case p.inserts && (p.hasConflicted || ordersIDs && (p.generatesKeys || !p.hasRun)):
+	case p.inserts && (p.hasConflicted || ordersIDs && p.mayGenerateKeys()):
 		return mode{allColumns, allColumns}, nil, true
 	case p.inserts:
 		return mode{writes: allColumns}, nil, true
