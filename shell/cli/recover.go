@@ -160,7 +160,8 @@ func recoveryAdvice(c *offline.Choice, copies []offline.Copy) string {
 		fmt.Fprintln(&b, "a recovery of it is incomplete: this command or the next start completes it")
 	case c.LacksLog:
 		fmt.Fprintf(&b, "it has no log, so writes after entry %d are lost: those that it had not executed,\n"+
-			"and after a power failure those of the last seconds\n", c.Applied.Index)
+			"and after a power failure those of the last seconds\n"+
+			"if wal/ is a volume that is not mounted, mount it instead\n", c.Applied.Index)
 	case aloneAlready(c):
 		fmt.Fprintln(&b, "it is the only voter, so it needs no recovery: start it; nothing is changed")
 	case v.Able:
