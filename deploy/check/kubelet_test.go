@@ -254,6 +254,16 @@ func (k *kubelet) publish() error {
 	return nil
 }
 
+// hostsCacheTime is how long Go's resolver ignores a change of /etc/hosts.
+const hostsCacheTime = 5 * time.Second
+
+// resolves reports whether the name of a pod is published.
+func (k *kubelet) resolves(name string) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return strings.Contains(k.hosts, " "+name+".")
+}
+
 // environment returns the variables of a pod.
 func environment(object *corev1.Pod) (env []string, err error) {
 	var earlier []string // Kubernetes replaces only references to earlier variables

@@ -141,7 +141,7 @@ func (g guide) follow(script string) (output string) {
 		pending = ""
 		words := strings.Fields(line) // kubectl exec POD -- rsqld VERB …
 		if words[5] == "init" {
-			g.awaitRunning(words[2])
+			g.awaitRunning()
 		}
 		output = g.execute(words[2], words[5:]...)
 	}
@@ -149,13 +149,16 @@ func (g guide) follow(script string) (output string) {
 	return output
 }
 
-// awaitRunning waits until a pod of a new cluster has reached all pods by their names.
-func (g guide) awaitRunning(name string) {
-	await(g.t, name+" to run", func() bool { return g.kubelet.find(name) != nil })
+// awaitRunning waits until all pods of a new cluster wait for it, and can resolve each other's names.
+func (g guide) awaitRunning() {
 	for i := range *g.set().Spec.Replicas {
-		reached := fmt.Sprintf(`"through":"rsqld-%d.rsqld:4001","err":"that node does not belong to a cluster yet"`, i)
-		await(g.t, reached, func() bool { return strings.Contains(read(g.t, g.kubelet.log(name)), reached) })
+		name := fmt.Sprint("rsqld-", i)
+		await(g.t, name+" to wait for its cluster", func() bool {
+			return g.kubelet.find(name) != nil && g.kubelet.resolves(name) &&
+				strings.Contains(read(g.t, g.kubelet.log(name)), "this node waits for its cluster")
+		})
 	}
+	time.Sleep(hostsCacheTime)
 }
 
 // execute runs rsqld in a pod, and returns its standard output.
