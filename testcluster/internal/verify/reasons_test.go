@@ -20,8 +20,8 @@ var reasons = []reason{
 	{"transport", "Guest.SetHoldsLock", "the holder of a lock must not wait for the memory of its waiters"},
 	{"db/httpapi/hrana", "Options.NoteLock", "the holder of a lock must not wait for the memory of its waiters"},
 	{"transport/wire/sqlpb", "Done.LockTerm Done.GetLockTerm", "the driver learns the kind of a plain BEGIN"},
-	{"transport/wire/sqlpb", "Begin.OnlyTerm Begin.GetOnlyTerm Execute.OnlyTerm Execute.GetOnlyTerm Error.Term Error.GetTerm",
-		"writers do not overtake a replay at the next leader"},
+	{"transport/wire/sqlpb", "Begin.OnlyTerm Begin.GetOnlyTerm Execute.OnlyTerm Execute.GetOnlyTerm " +
+		"Error.Term Error.GetTerm", "writers do not overtake a replay at the next leader"},
 	{"raft", "AppendAck.Last Heartbeat.Foreign Heartbeat.Alone HeartbeatAck.Last HeartbeatAck.Diverged",
 		"a term can be used twice"},
 	{"transport/wire/peerpb", "AppendAck.Last AppendAck.GetLast Heartbeat.Foreign Heartbeat.GetForeign " +
