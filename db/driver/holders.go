@@ -60,12 +60,13 @@ func (r *call) onlyTerm() uint64 {
 func (r *call) awaitHolders(ctx context.Context, term uint64) {
 	c, h := r.conn, &r.conn.connector.holders
 	r.hasAwaitedHolders = true
-	if begin := r.failover.begin; begin != nil { // a node that stops meanwhile would wait for the empty transaction
-		c.closeStream()
-		c.tx, r.begin, r.within = txStatus{}, begin, false
-	}
 	if h.term.Load() == term {
 		return
+	}
+	// A node that stops during the wait would itself wait for the empty transaction.
+	if begin := r.failover.begin; begin != nil && !h.queue.isEmpty() {
+		c.closeStream()
+		c.tx, r.begin, r.within = txStatus{}, begin, false
 	}
 	t, waited := h.queue.enter(ctx, false, turnLimit(ctx, max(c.lockTimeout()-c.queued, 0)))
 	if t != nil {

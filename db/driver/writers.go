@@ -64,6 +64,12 @@ func (q *writerQueue) enter(ctx context.Context, shared bool, limit time.Duratio
 	return nil, limit
 }
 
+func (q *writerQueue) isEmpty() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.turns) == 0
+}
+
 // admit admits the writers whose turn has come. The caller holds q.mu.
 func (q *writerQueue) admit() {
 	for _, t := range q.turns[q.admitted:] {
