@@ -56,6 +56,10 @@ var All = []Release{
 		Commit: "144c98ff23228386a7e07704a574e2f5b40f0aad", Version: "0.6.0", Execution: 7,
 		Databases: true, ArchiveKey: true, Outages: true, BackupAll: true, Logins: true, Journals: true,
 	},
+	{
+		Commit: "1805c4229c7ed0d626b90e18146417d1539f2113", Version: "0.7.0", Execution: 8,
+		Databases: true, ArchiveKey: true, Outages: true, BackupAll: true, Logins: true, Journals: true,
+	},
 }
 
 // Newest returns the last release.
