@@ -135,6 +135,14 @@ func (r *call) run(ctx context.Context) (*Results, error) {
 	}
 }
 
+// noteUnknown records that a write may still take effect, if its final error says so. It returns that error.
+func (r *call) noteUnknown(err error) error {
+	if r.numbered && errors.Is(err, ErrOutcomeUnknown) {
+		r.conn.hasUnknownWrite = true
+	}
+	return err
+}
+
 // repeatable reports whether the request may be repeated although it may have been executed. This requires a write
 // number and a single write, because the cluster executes a number once.
 func (r *call) repeatable() bool { return r.numbered && (r.atomic || r.single) }
@@ -186,13 +194,13 @@ func (r *call) finalError(ctx context.Context, err error, refused *Error) error 
 	}
 	switch {
 	case r.unknown == nil, refused.isFinal():
-		return err
+		return r.noteUnknown(err)
 	case causeOf(ctx) != nil:
 		r.unknown.cause = causeOf(ctx)
 	case refused != nil && refused.Class == ClassNoDatabase:
 		r.unknown.Message += "; " + refused.Message
 	}
-	return r.unknown
+	return r.noteUnknown(r.unknown)
 }
 
 // maxMoves bounds how often one request changes its node or session.
@@ -320,6 +328,7 @@ func (r *call) receive(frame *sqlpb.ServerFrame) (*sqlpb.ServerFrame, error) {
 				continue
 			}
 			r.conn.noteBegun(r.begin, frame.GetDone())
+			r.conn.tx.immediate = r.begin.Immediate
 			r.begin, r.within = nil, true
 			r.updateTransaction(frame.GetDone().GetTransaction(), nil)
 		case id > r.id:

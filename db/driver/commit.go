@@ -56,7 +56,7 @@ func (c *Conn) Commit(ctx context.Context) error {
 	c.tx = txStatus{}
 	if err == nil {
 		if !begun.readOnly {
-			c.markStored()
+			c.markStored(begun.hasChangedRows)
 		}
 		return nil
 	}
@@ -98,7 +98,7 @@ func (c *Conn) ResolveCommit(ctx context.Context, id CommitID) error {
 	call := &call{conn: c, single: true, transacts: true, numbered: true, lostAt: time.Now()}
 	// The other Conn may have sent the commit, so only a final answer proves a rollback.
 	call.unknown = &Error{Class: ClassOutcomeUnknown, Retry: RetryNever, Offset: -1,
-		Message: "outcome unknown: the cluster cannot tell whether the transaction was committed; check that before you repeat it"}
+		Message: "outcome unknown: the cluster cannot tell whether the transaction was committed" + unknownAdvice}
 	call.frame = call.commitFrame
 	return c.commitError(call.runWithoutRows(ctx))
 }
@@ -133,7 +133,9 @@ func (c *Conn) Rollback(ctx context.Context) error {
 	unsent, unconfirmed := c.tx.unsent, c.tx.provisional && c.tx.state == TxOpen
 	_, lost := c.inTransaction()
 	stake := c.tx.stake()
-	c.tx = txStatus{}
+	if lost != nil || !unconfirmed { // otherwise the session must stay, because only its node can confirm the results
+		c.tx = txStatus{}
+	}
 	if lost != nil && unconfirmed {
 		return lost
 	}

@@ -59,6 +59,9 @@ type Conn struct {
 	// it, the leader takes this for a resumption, and ends the present stream with its transaction. So the Conn takes
 	// a new session as soon as no outcome depends on the old one.
 	hasStrayRequest bool
+	// hasUnknownWrite is set from a write whose outcome remains unknown until a later one is stored. Only a higher write
+	// number of the same session keeps a paused node from executing the first write after the second.
+	hasUnknownWrite bool
 	// unready is what the node has last said about itself, and searchedAt the end of the last search for a ready one.
 	unready    bool
 	searchedAt time.Time
@@ -107,7 +110,11 @@ type Conn struct {
 // second execution, and the Conn needs a new session. While the result of a write is not known, the session must stay
 // the same.
 func (c *Conn) mayBeExpired() bool {
-	return !c.outcomePending && elapsed(c.storedAt, time.Now()) > SessionLifetime/2
+	limit := SessionLifetime / 2
+	if c.hasUnknownWrite { // it may have been sent just before that limit
+		limit += SessionLifetime / 4
+	}
+	return !c.outcomePending && elapsed(c.storedAt, time.Now()) > limit
 }
 
 // elapsed returns the time from since to now, by the clock that advanced further: the monotonic clock stops while the
@@ -116,8 +123,11 @@ func elapsed(since, now time.Time) time.Duration {
 	return max(now.Sub(since), now.Round(0).Sub(since.Round(0)))
 }
 
-// markStored records that the cluster has stored a write of the session.
-func (c *Conn) markStored() { c.storedAt = time.Now() }
+// markStored records that the cluster has answered a write of the session. isEntry reports that the write is
+// certainly in the log, with its number.
+func (c *Conn) markStored(isEntry bool) {
+	c.storedAt, c.hasUnknownWrite = time.Now(), c.hasUnknownWrite && !isEntry
+}
 
 // discardSession closes a session that the cluster has deleted. The next request opens a new one.
 func (c *Conn) discardSession() {
@@ -137,7 +147,7 @@ func (c *Conn) ensureReady(ctx context.Context) error {
 		_, err := c.inTransaction()
 		return err
 	}
-	if c.hasStrayRequest && !c.outcomePending {
+	if c.hasStrayRequest && !c.outcomePending && !c.hasUnknownWrite {
 		c.hasStrayRequest = false
 		c.discardSession()
 	}

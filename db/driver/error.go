@@ -201,11 +201,14 @@ func wireError(e *sqlpb.Error) *Error {
 	return converted
 }
 
+// unknownAdvice ends the message of an unknown outcome. A read cannot settle it: a paused node may still have the write.
+const unknownAdvice = "; it can still take effect later, so retry it only if a unique key prevents a duplicate"
+
 // lost returns the error of a request whose answer was lost with the connection.
 func lost(node string, mayWrite bool, cause error) *Error {
 	if mayWrite {
 		return &Error{Class: ClassOutcomeUnknown, Retry: RetryNever, Offset: -1, cause: cause, Message: fmt.Sprintf(
-			"outcome unknown: lost %s before it answered the request (%v); check whether the request was executed before you repeat it", node, cause)}
+			"outcome unknown: lost %s before it answered the request (%v)"+unknownAdvice, node, cause)}
 	}
 	return &Error{Class: ClassShuttingDown, Retry: RetrySame, Offset: -1, cause: cause, Message: fmt.Sprintf(
 		"lost %s before the end of its answer (%v); the request can be repeated", node, cause)}

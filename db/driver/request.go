@@ -146,12 +146,11 @@ func (c *Conn) executePacked(ctx context.Context, r packedRequest) (*Results, er
 	}
 	results, err := call.run(ctx)
 	if err != nil && call.begin != nil { // the transaction has not begun
-		c.tx = txStatus{state: TxOpen, unused: begin, unsent: true}
+		c.tx = txStatus{state: TxOpen, unused: call.begin, unsent: true}
+	} else if c.tx.state == TxOpen && wasRefused(err) && call.blank != nil {
+		c.tx.blank = call.blank
 	} else if call.writes && c.tx.state == TxOpen && !c.tx.readOnly {
 		c.tx.provisional = true
-	}
-	if c.tx.state == TxOpen && wasRefused(err) {
-		c.tx.blank = call.blank
 	}
 	return results, err
 }

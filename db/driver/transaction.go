@@ -46,6 +46,8 @@ type txStatus struct {
 	snapshot uint64
 	// provisional is set from the first write on. Results may then depend on commits that a lost leader takes with it.
 	provisional bool
+	// hasChangedRows reports that a commit would certainly be a log entry.
+	hasChangedRows bool
 	// cause is the error that ended the transaction; nil if it did not fail or the error is not known.
 	cause *Error
 	// savepoints contains the names of the savepoints, if one of them began the transaction. Its release commits.
