@@ -1,7 +1,6 @@
 package driver
 
 import (
-	"context"
 	"errors"
 	"time"
 
@@ -45,18 +44,19 @@ func (c *Connector) probe(address string) error {
 	case balance.Unready:
 		return errNotReady
 	}
-	_, _, err = askVerb(ctx, s, GreetTimeout, "health") // the Welcome of an older node does not say it
+	_, _, err = askVerb(s, 1, GreetTimeout, "health") // the Welcome of an older node does not say it
 	return err
 }
 
-// askVerb sends a verb as the only request of a session, and returns the last row of its answer.
-func askVerb(
-	ctx context.Context, s Stream, timeout time.Duration, verb string, args ...string,
-) (columns []string, row []any, err error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	defer context.AfterFunc(ctx, func() { s.Close() })()
-	request := &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{Control: wire.NewControl(1, verb, args...)}}
+// askVerb sends a verb on a stream that has no Conn, and returns the last row of its answer.
+func askVerb(s Stream, id uint64, timeout time.Duration, verb string, args ...string) ([]string, []any, error) {
+	request := &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Control{Control: wire.NewControl(id, verb, args...)}}
+	return exchange(s, timeout, request)
+}
+
+// exchange sends a request and returns the last row of its answer. After the timeout it closes the stream.
+func exchange(s Stream, timeout time.Duration, request *sqlpb.ClientFrame) (columns []string, row []any, err error) {
+	defer time.AfterFunc(timeout, func() { s.Close() }).Stop()
 	for err = errors.Join(s.Send(request), s.Flush()); err == nil; {
 		var frame sqlpb.ServerFrame
 		err = s.Recv(&frame)
@@ -69,6 +69,10 @@ func askVerb(
 			var list [][]any
 			if list, err = wire.DecodeRows(f.Rows.Packed, len(columns), int(f.Rows.Count)); len(list) > 0 {
 				row = list[len(list)-1]
+			}
+		case *sqlpb.ServerFrame_Pong:
+			if ping := request.GetPing(); ping != nil && ping.Id == f.Pong.Id {
+				return nil, nil, nil
 			}
 		case *sqlpb.ServerFrame_Done:
 			return columns, row, nil

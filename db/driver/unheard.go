@@ -3,13 +3,9 @@ package driver
 import (
 	"context"
 	"errors"
-	"strconv"
 	"time"
 
-	"github.com/rsqld/rsqld/db/driver/internal/balance"
 	"github.com/rsqld/rsqld/db/driver/internal/waiting"
-	"github.com/rsqld/rsqld/db/internal/contact"
-	dbrows "github.com/rsqld/rsqld/db/internal/rows"
 )
 
 // Sessions leave a node that the leader does not hear, long before their streams time out. Package waiting has the
@@ -17,40 +13,6 @@ import (
 
 // errUnheard is the reason for which a request has left its node.
 var errUnheard = errors.New("the leader does not hear it either")
-
-// askAbout asks another member whether the leader hears a node, and avoids the node if it does not. An address that
-// is slow to answer is not avoided, because the whole cluster may be overloaded.
-func (c *Connector) askAbout(q waiting.Question) (contact.Answer, error) {
-	var failures []error
-	for a := range c.dialAll(c.streams.ctx, c.routes.witnesses(balance.Session{Node: q.Node, Address: q.Address})) {
-		if a.err == nil {
-			_, a.err = c.greet(c.streams.ctx, a.stream, a.address, resumption{})
-		}
-		if a.err != nil {
-			failures = append(failures, a.err)
-			continue
-		}
-		answer, err := askContact(c.streams.ctx, a.stream, q.Node)
-		c.streams.end(a.stream)
-		if err == nil && !answer.Heard {
-			c.routes.unheard(q.Address, q.Node)
-		}
-		// This member may be cut off together with the node. If several lack a leader, there is probably none.
-		if !IsOutage(err) || len(failures) >= maxMoves {
-			return answer, err
-		}
-		failures = append(failures, err)
-	}
-	return contact.Answer{}, &unreachableError{failures}
-}
-
-func askContact(ctx context.Context, s Stream, node uint64) (contact.Answer, error) {
-	columns, row, err := askVerb(ctx, s, DialTimeout, contact.Verb, strconv.FormatUint(node, 10))
-	if err != nil {
-		return contact.Answer{}, err
-	}
-	return dbrows.Decode[contact.Answer](columns, row)
-}
 
 // newWait describes a request that begins to wait for the node of the session.
 func (c *Conn) newWait(stake waiting.Stake) waiting.Request {
