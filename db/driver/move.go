@@ -26,6 +26,9 @@ func (c *Conn) connect(ctx context.Context) error {
 		g, err = c.connector.search(ctx, toConnect, addresses, c.resumption())
 	}
 	if err == nil {
+		if g.address != c.address {
+			routes.left(c.address)
+		}
 		c.adopt(g)
 	}
 	routes.release(reserved)
@@ -103,10 +106,15 @@ func (c *Conn) moveToVoter(ctx context.Context) bool {
 	})
 }
 
+// belongsAtLeader reports whether the session follows the leader.
+func (c *Conn) belongsAtLeader() bool {
+	config := &c.connector.config
+	return config.Target == TargetLeader || c.hasTransacted && config.transactsAtLeader()
+}
+
 // followLeader moves the session to the leader if it belongs there, unless the leader is avoided.
 func (c *Conn) followLeader(ctx context.Context) {
-	config := &c.connector.config
-	if config.Target != TargetLeader && !(c.hasTransacted && config.transactsAtLeader()) {
+	if !c.belongsAtLeader() {
 		return
 	}
 	if leader := c.connector.Leader(); leader != 0 && leader != c.node {
@@ -119,7 +127,7 @@ func (c *Conn) followLeader(ctx context.Context) {
 // dialJitter is the time by which two attempts to connect differ in a local network.
 const dialJitter = 20 * time.Millisecond
 
-// toFollow returns the limit for a move to the leader. The session's node can relay the request, so the move gets about
+// toFollow returns the limit for a move to a better node. The session's own can serve the request, so the move gets about
 // the time that connecting usually takes. After that a probe tries the address, and a later request moves.
 func (c *Conn) toFollow(address string) searchLimit {
 	here, _ := c.connector.streams.dialTime(c.address)
@@ -134,12 +142,19 @@ func (c *Conn) toFollow(address string) searchLimit {
 // rebalance moves a session that leaves its pool, if another node should have it.
 func (c *Conn) rebalance(ctx context.Context) {
 	routes := c.connector.routes
-	if !routes.spreads || c.stream == nil || c.streaming != nil || c.mayBeExpired() {
+	if c.connector.local || c.stream == nil || c.streaming != nil || c.mayBeExpired() {
 		return
 	}
-	if address, reserved := routes.destination(c.position()); address != "" {
-		c.move(ctx, address)
-		routes.release(reserved)
+	switch {
+	case routes.spreads:
+		if address, reserved := routes.destination(c.position()); address != "" {
+			c.move(ctx, address)
+			routes.release(reserved)
+		}
+	case !c.belongsAtLeader():
+		if address := routes.home(c.position(), c.chosenAt); address != "" {
+			c.moveWithin(ctx, c.toFollow(address), []string{address})
+		}
 	}
 }
 

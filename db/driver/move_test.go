@@ -170,3 +170,45 @@ func TestUnreachableMembers(t *testing.T) {
 		}
 	})
 }
+
+// TestReturnToFirstAddress proves that a pooled session returns to its node some seconds after a failure, and later
+// after each further one.
+func TestReturnToFirstAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake(3)
+		c, home := f.open(t, Config{Addresses: []string{"n3:1"}}), f.nodes[2]
+		use := func() {
+			time.Sleep(100 * time.Millisecond)
+			if err := c.ResetSession(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			run(t, c, "select 1")
+		}
+		for _, test := range []struct{ calm, trial time.Duration }{
+			{0, 5 * time.Second}, {0, 10 * time.Second}, {time.Minute, 20 * time.Second}, {20 * time.Minute, 5 * time.Second},
+		} {
+			time.Sleep(test.calm)
+			home.kill()
+			use()
+			f.set(func() { home.down = false })
+			begun := time.Now()
+			for c.Node() != home.id && time.Since(begun) < time.Minute {
+				use()
+			}
+			if took := time.Since(begun); took < test.trial || took > test.trial+2*time.Second {
+				t.Fatalf("it returns after %v, want about %v", took, test.trial)
+			}
+		}
+
+		// A session that its node has sent to a voter would otherwise move twice for each write.
+		f.set(func() { home.serve = refuses(sqlpb.Class_CLASS_DENIED) })
+		for range 100 {
+			use()
+		}
+		f.set(func() {
+			if n := len(f.nodes[0].hellos); n != 5 {
+				t.Errorf("the session has moved to the leader %d times, want 5", n)
+			}
+		})
+	})
+}

@@ -148,6 +148,16 @@ func (r *routes) destination(s balance.Session) (address string, reserved uint64
 	return r.lock().Destination(s, time.Now())
 }
 
+func (r *routes) left(address string) {
+	defer r.unlock()
+	r.lock().Left(address, time.Now())
+}
+
+func (r *routes) home(s balance.Session, chosen time.Time) string {
+	defer r.unlock()
+	return r.lock().Return(s, chosen, time.Now())
+}
+
 func (r *routes) release(reserved uint64) {
 	defer r.unlock()
 	r.lock().Release(reserved)

@@ -50,6 +50,7 @@ type place struct {
 	pause     time.Duration
 	retry     time.Time
 	recovered time.Time
+	trial     trial
 }
 
 func (p *place) avoided() bool { return p.fault != none }
@@ -70,6 +71,7 @@ func (p *place) fail(fault Fault, now time.Time) {
 }
 
 func (p *place) backOff(fault Fault, now time.Time) {
+	p.trial.begin(now)
 	limit := longestPause
 	if fault == NotReady {
 		limit = unreadyPause
@@ -207,7 +209,7 @@ func (t *Table) isDue(p *place, now time.Time) bool {
 	switch {
 	case p.avoided():
 		return !now.Before(p.retry)
-	case p.doubted:
+	case p.doubted, p.awaitsProof(now) && p == t.home():
 		return true
 	case t.policy.SeeksLeader && p.seed && p.node == 0 && t.leader != 0:
 		if _, usable := t.Address(t.leader); !usable {
@@ -222,6 +224,8 @@ func (t *Table) ProbeSucceeded(address string, now time.Time) {
 	if p := t.place(address); p != nil {
 		if p.probing = false; p.avoided() {
 			p.fault, p.recovered = none, now
+		} else if p.awaitsProof(now) {
+			p.trial.begun, p.trial.passed = time.Time{}, now
 		}
 		t.refresh()
 	}
