@@ -80,6 +80,8 @@ type Conn struct {
 	loan loan
 	// pooled is set if the Conn belongs to database/sql, and inUse while it is outside of its pool.
 	pooled, inUse bool
+	// isValidated reports that IsValid has ever been called.
+	isValidated bool
 	// minIndex is a log index that reads at LevelSession must see, in addition to what the Connector has seen.
 	minIndex uint64
 	// tx is the state of the open transaction.

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"sync"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -30,25 +31,20 @@ func (d *Driver) OpenConnector(name string) (driver.Connector, error) {
 	return NewConnector(config)
 }
 
-// Open implements [driver.Driver]. The Conn owns its Connector and closes it.
+// Open implements [driver.Driver]. The connections of one name share a Connector, which is closed with the last of
+// them. Each call reads the credential file again.
 func (d *Driver) Open(name string) (driver.Conn, error) {
-	opened, err := d.OpenConnector(name)
+	s, err := sources.acquire(name)
 	if err != nil {
 		return nil, err
 	}
-	connector := opened.(*Connector)
-	conn, err := connector.Open(context.Background())
+	release := sync.OnceValue(func() error { return sources.release(s) })
+	conn, err := (&Conn{connector: s.connector, pooled: true}).open(context.Background())
 	if err != nil {
-		return nil, errors.Join(err, connector.Close())
+		return nil, errors.Join(err, release())
 	}
-	return &soleConn{conn}, nil
+	return &sourceConn{conn, release}, nil
 }
-
-// soleConn is a Conn that owns its Connector.
-type soleConn struct{ *Conn }
-
-// Close closes the Conn and its Connector.
-func (c *soleConn) Close() error { return errors.Join(c.Conn.Close(), c.connector.Close()) }
 
 // The interfaces that database/sql looks for in a connection.
 var (
@@ -154,12 +150,15 @@ func valuerOf(arg any) driver.Valuer {
 }
 
 // ResetSession implements [driver.SessionResetter]. It rolls back an open transaction that [Conn.IsValid] has not kept, and
-// may move the session to another node (see [Config.Spread]).
+// may move the session to a node that the Config prefers.
 // The value of PRAGMA foreign_keys stays, as in other SQLite drivers. If the database was dropped, the next request uses
 // the one that has its name now.
 func (c *Conn) ResetSession(ctx context.Context) error {
 	if c.closed {
 		return driver.ErrBadConn // nothing was sent: database/sql uses another Conn
+	}
+	if c.pooled && !c.isValidated { // a wrapper hides IsValid from database/sql
+		c.endLoan()
 	}
 	c.setInUse(true)
 	c.level, c.minIndex = "", 0
@@ -225,9 +224,9 @@ func (c *Conn) SetState(state []byte) error {
 // the pool, as with [sql.DB.Exec], the transaction continues with the next use, as in other SQLite drivers. Otherwise
 // the program has closed its [sql.Conn]. The transaction is then rolled back, and the session keeps its other state.
 func (c *Conn) IsValid() bool {
-	isOpen := c.tx.state != TxNone
-	c.loan = loan{continues: isOpen && (c.loan.continues || c.loan.texts == 1)}
-	if isOpen && !c.loan.continues && !c.closed {
+	c.isValidated = true
+	c.endLoan()
+	if c.tx.state != TxNone && !c.loan.continues && !c.closed {
 		c.journal.end()
 		_ = c.Rollback(context.Background()) // it always ends the transaction, and nobody is left to act on its results
 	}
@@ -242,6 +241,11 @@ type loan struct {
 	texts int
 	// continues reports that the Conn has come to the pool with a transaction that the program will continue.
 	continues bool
+}
+
+// endLoan decides whether the next user of the Conn continues its transaction.
+func (c *Conn) endLoan() {
+	c.loan = loan{continues: c.tx.state != TxNone && (c.loan.continues || c.loan.texts == 1)}
 }
 
 // Prepare implements [driver.Conn].
