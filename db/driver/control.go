@@ -12,48 +12,75 @@ import (
 // control executes a text that begins or ends a transaction, and a text with several statements some of which do.
 // It returns nil for any other request.
 func (c *Conn) control(ctx context.Context, r Request) (*Results, error) {
-	if !isSingle(r.SQL) {
-		parts := c.parts(r.SQL)
-		if parts == nil {
-			return nil, nil
-		}
-		if text, whole := wholeTransactions(parts); whole && c.tx.state == TxNone {
-			r.Statements, r.Atomic = []Statement{{text, r.Args}}, true
-			results, err := c.execute(ctx, r)
-			last := parts[len(parts)-1]
-			if err == nil && (sqltext.ParseControl(last) == sqltext.Commit || isSavepoint(last)) {
-				results.call.commits = true
-				c.endDeferral()
-			}
-			return results, err
-		}
-		if len(r.Args) == 0 {
-			return c.sequence(ctx, r, parts)
-		}
-	}
-	if len(r.Args) > 0 {
+	switch {
+	case r.Statements != nil && c.tx.savepoints.Open():
+		return c.executeDivided(ctx, r)
+	case r.Statements != nil:
 		return nil, nil
+	case !isSingle(r.SQL):
+		return c.controlScript(ctx, r)
+	case !c.mayControl(r.SQL):
+		return nil, nil
+	case len(r.Args) > 0:
+		return c.executeDivided(ctx, r)
 	}
 	var err error
-	switch kind := sqltext.ParseControl(r.SQL); kind {
-	case sqltext.Begin, sqltext.BeginImmediate, sqltext.BeginConcurrent:
+	switch kind := sqltext.ParseControl(r.SQL); {
+	case kind.Begins():
 		err = c.BeginTransaction(ctx, TxOptions{ReadOnly: r.ReadOnly, Level: r.Level,
 			Immediate: kind == sqltext.BeginImmediate, Concurrent: kind == sqltext.BeginConcurrent,
 			Exclusive: isBeginExclusive(r.SQL)})
-	case sqltext.Commit:
+	case kind == sqltext.Commit, c.tx.savepoints.Commits(r.SQL):
 		err = c.Commit(ctx)
-	case sqltext.Rollback:
+	case kind == sqltext.Rollback:
 		err = c.Rollback(ctx)
 	default:
-		if s, _, is := sqltext.ParseSavepoint(r.SQL); is && c.ownsSavepoints() {
-			return c.savepoint(ctx, r, s)
-		}
-		return nil, nil
+		s, _, _ := sqltext.ParseSavepoint(r.SQL)
+		return c.savepoint(ctx, r, s)
 	}
 	if err != nil {
 		return nil, err
 	}
 	return c.empty(), nil
+}
+
+// controlScript executes a text with several statements if some begin or end a transaction. Otherwise it returns nil.
+func (c *Conn) controlScript(ctx context.Context, r Request) (*Results, error) {
+	parts := c.parts(r.SQL)
+	if parts == nil {
+		return nil, nil
+	}
+	if text, whole := wholeTransactions(parts); whole && c.tx.state == TxNone {
+		r.Statements, r.Atomic = []Statement{{text, r.Args}}, true
+		results, err := c.execute(ctx, r)
+		last := parts[len(parts)-1]
+		if err == nil && (sqltext.ParseControl(last) == sqltext.Commit || isSavepoint(last)) {
+			results.call.commits = true
+			c.endDeferral()
+		}
+		return results, err
+	}
+	if len(r.Args) > 0 {
+		return c.executeDivided(ctx, r)
+	}
+	requests := make([]Request, len(parts))
+	for i, part := range parts {
+		requests[i] = r
+		requests[i].SQL = part
+	}
+	return c.sequence(ctx, requests)
+}
+
+// executeDivided executes the parts that divide returns. If there are none, it returns nil.
+func (c *Conn) executeDivided(ctx context.Context, r Request) (*Results, error) {
+	parts, err := c.divide(r)
+	if parts == nil {
+		return nil, err
+	}
+	if _, err := r.pack(c.connector.config.TimeFormat); err != nil { // an invalid argument must prevent all parts
+		return nil, err
+	}
+	return c.sequence(ctx, parts)
 }
 
 func isBeginExclusive(statement string) bool {
@@ -68,15 +95,14 @@ func (c *Conn) empty() *Results {
 }
 
 // sequence executes the parts of a text one after the other, up to the first error, and keeps the results in memory.
-func (c *Conn) sequence(ctx context.Context, r Request, parts []string) (*Results, error) {
+func (c *Conn) sequence(ctx context.Context, parts []Request) (*Results, error) {
 	all := &Results{call: &call{conn: c}, buffered: true}
 	begin := -1 // the part that has begun the open transaction
 	for i, part := range parts {
 		if c.tx.state == TxNone {
 			begin = i
 		}
-		r.SQL = part
-		results, err := c.Execute(ctx, r)
+		results, err := c.Execute(ctx, part)
 		if err == nil {
 			results.buffer()
 			all.queue, err = append(all.queue, results.queue...), results.failure
@@ -100,34 +126,6 @@ func (c *Conn) sequence(ctx context.Context, r Request, parts []string) (*Result
 		return nil, all.failure
 	}
 	return all, nil
-}
-
-// parts divides a text before and after each statement that begins or ends a transaction. It returns nil if there is no
-// such statement.
-func (c *Conn) parts(text string) (parts []string) {
-	savepoints := c.ownsSavepoints()
-	begun := text // the part that is not complete
-	for rest := text; rest != ""; {
-		before := len(begun) - len(rest)
-		var statement string
-		statement, rest = sqltext.Split(rest)
-		if sqltext.ParseControl(statement) == sqltext.NoControl && !(savepoints && isSavepoint(statement)) {
-			continue
-		}
-		if before > 0 {
-			parts = append(parts, begun[:before])
-		}
-		parts, begun = append(parts, statement), rest
-	}
-	if parts != nil && begun != "" {
-		parts = append(parts, begun)
-	}
-	return parts
-}
-
-func isSavepoint(statement string) bool {
-	_, _, is := sqltext.ParseSavepoint(statement)
-	return is
 }
 
 // wholeTransactions returns a text that has the effect of these parts if it is executed as one atomic request. ok is

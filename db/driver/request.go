@@ -22,7 +22,8 @@ type Request struct {
 	// [time.Time].
 	Args []any
 	// Statements replaces SQL and Args by several texts, each with its own arguments. They cannot begin or end a
-	// transaction. If the request is atomic, they are one, also if there is only one text.
+	// transaction, except that the RELEASE of the savepoint that began it commits. If the request is atomic, they are
+	// one transaction, also if there is only one text.
 	Statements []Statement
 	// Level is the consistency level of reads. If it is empty, the level of the session applies.
 	Level Level
@@ -56,12 +57,10 @@ func (c *Conn) Execute(ctx context.Context, r Request) (*Results, error) {
 	if err := r.check(); err != nil {
 		return nil, protocolError("%v", err)
 	}
-	if r.Statements == nil {
-		if results, err := c.control(ctx, r); results != nil || err != nil {
-			return results, err
-		}
+	if results, err := c.control(ctx, r); results != nil || err != nil {
+		return results, err
 	}
-	return c.execute(ctx, r)
+	return c.executeNested(ctx, r)
 }
 
 // execute executes a request that neither begins nor ends a transaction.

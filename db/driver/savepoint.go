@@ -3,13 +3,19 @@ package driver
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // ownsSavepoints reports whether a savepoint statement may begin or end a transaction. In a transaction that BEGIN began
 // it cannot, and the node alone executes it.
-func (c *Conn) ownsSavepoints() bool { return c.tx.state == TxNone || c.tx.savepoints != nil }
+func (c *Conn) ownsSavepoints() bool { return c.tx.state == TxNone || c.tx.savepoints.Open() }
+
+func isSavepoint(statement string) bool {
+	_, _, is := sqltext.ParseSavepoint(statement)
+	return is
+}
 
 // savepoint executes a savepoint statement. Outside a transaction, SAVEPOINT begins one, and the release of this
 // savepoint commits it.
@@ -23,19 +29,8 @@ func (c *Conn) savepoint(ctx context.Context, r Request, s sqltext.Savepoint) (*
 			return nil, err
 		}
 	}
-	names := c.tx.savepoints
-	at := len(names) - 1
-	for at >= 0 && sqltext.FoldName(names[at]) != sqltext.FoldName(s.Name) {
-		at--
-	}
-	if s.Verb == sqltext.ReleaseSavepoint && at == 0 {
-		if err := c.Commit(ctx); err != nil {
-			return nil, err
-		}
-		return c.empty(), nil
-	}
 	results, err := c.execute(ctx, r)
-	if err != nil && s.Verb == sqltext.RollbackTo && at == 0 && c.Transaction() == TxFailed {
+	if err != nil && s.Verb == sqltext.RollbackTo && c.Transaction() == TxFailed && c.tx.savepoints.Commits(release(s)) {
 		// All changes are undone. An error would keep the program from the RELEASE, which reports it and ends the transaction.
 		results, err = c.empty(), nil
 	}
@@ -45,13 +40,50 @@ func (c *Conn) savepoint(ctx context.Context, r Request, s sqltext.Savepoint) (*
 		}
 		return nil, err
 	}
-	switch s.Verb {
-	case sqltext.SetSavepoint:
-		c.tx.savepoints = append(names, s.Name)
-	case sqltext.ReleaseSavepoint:
-		c.tx.savepoints = names[:at]
-	case sqltext.RollbackTo:
-		c.tx.savepoints = names[:at+1]
+	c.tx.savepoints.Add(r.SQL)
+	return results, nil
+}
+
+func release(s sqltext.Savepoint) string { return "RELEASE " + sqltext.QuoteName(s.Name) }
+
+// executeNested executes a request that may move inner savepoints among other statements. If one of them has the name
+// of the outermost, its RELEASE must not commit, so the driver follows the statements that have succeeded.
+func (c *Conn) executeNested(ctx context.Context, r Request) (*Results, error) {
+	results, err := c.execute(ctx, r)
+	if err != nil || !c.tx.savepoints.Open() || r.all(func(text string) bool { return c.parts(text) == nil }) {
+		return results, err
+	}
+	var statements []string
+	for _, text := range r.texts() {
+		statements = slices.AppendSeq(statements, sqltext.Statements(text.SQL))
+	}
+	results.buffer()
+	if results.succeeded < len(statements) {
+		statements = statements[:results.succeeded]
+		if r.Atomic {
+			statements = lasting(statements)
+		}
+	}
+	for _, statement := range statements {
+		if c.tx.savepoints.Open() { // otherwise an error has ended the transaction
+			c.tx.savepoints.Add(statement)
+		}
 	}
 	return results, nil
+}
+
+// lasting returns the statements of an atomic request that a later error does not undo: all up to the last one that
+// releases a savepoint from before the request, or rolls back to one.
+func lasting(statements []string) (kept []string) {
+	var own sqltext.Nesting
+	for i, statement := range statements {
+		if s, _, is := sqltext.ParseSavepoint(statement); is && s.Verb != sqltext.SetSavepoint {
+			without := own
+			if without.Add(release(s)); without == own {
+				kept, own = statements[:i+1], sqltext.Nesting{}
+			}
+		}
+		own.Add(statement)
+	}
+	return kept
 }

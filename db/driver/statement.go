@@ -19,12 +19,17 @@ type Statement struct {
 	Args []any
 }
 
+// texts returns the Statements of the request, or else its SQL.
+func (r *Request) texts() []Statement {
+	if r.Statements == nil {
+		return []Statement{{r.SQL, r.Args}}
+	}
+	return r.Statements
+}
+
 // pack returns the statements of the request as they are sent.
 func (r *Request) pack(times TimeFormat) (packed []*sqlpb.Statement, err error) {
-	statements := r.Statements
-	if statements == nil {
-		statements = []Statement{{r.SQL, r.Args}}
-	}
+	statements := r.texts()
 	packed = make([]*sqlpb.Statement, len(statements), len(statements)+1)
 	for i, s := range statements {
 		if packed[i], err = newStatement(s.SQL, s.Args, times); err != nil {

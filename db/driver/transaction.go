@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -50,8 +51,8 @@ type txStatus struct {
 	hasChangedRows bool
 	// cause is the error that ended the transaction; nil if it did not fail or the error is not known.
 	cause *Error
-	// savepoints contains the names of the savepoints, if one of them began the transaction. Its release commits.
-	savepoints []string
+	// savepoints contains the savepoints, if one of them began the transaction. Its release commits.
+	savepoints sqltext.Nesting
 	// unused contains the options of a transaction without requests. If its node is lost, it begins again on another one.
 	unused *TxOptions
 	// blank contains the options of a read-write transaction that has neither taken the lock nor executed a statement.

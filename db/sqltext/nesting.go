@@ -1,22 +1,31 @@
 package sqltext
 
-import "slices"
-
 // Nesting follows the transaction and the savepoints of a session through statements that succeed. The zero value is outside
-// of a transaction.
+// of a transaction. A copy is not affected by later statements.
 type Nesting struct {
 	begun bool // BEGIN has begun the transaction, so that no RELEASE ends it
-	// savepoints contains the open savepoints if one of them has begun the transaction.
-	savepoints []string
+	// top is the newest open savepoint if a savepoint has begun the transaction.
+	top *openSavepoint
+}
+
+type openSavepoint struct {
+	name  string // folded
+	below *openSavepoint
 }
 
 // Open reports whether a transaction is open.
-func (n *Nesting) Open() bool { return n.begun || len(n.savepoints) > 0 }
+func (n *Nesting) Open() bool { return n.begun || n.top != nil }
 
 // Commits reports whether a statement would commit the transaction: it is COMMIT, or the RELEASE of the savepoint that began it.
 func (n *Nesting) Commits(statement string) bool {
-	s, _, _ := ParseSavepoint(statement)
-	return n.Open() && ParseControl(statement) == Commit || s.Verb == ReleaseSavepoint && n.find(s.Name) == 0
+	if !n.Open() {
+		return false
+	}
+	if s, _, _ := ParseSavepoint(statement); s.Verb == ReleaseSavepoint {
+		found := n.find(s.Name)
+		return found != nil && found.below == nil
+	}
+	return ParseControl(statement) == Commit
 }
 
 // Add processes the next statement.
@@ -26,25 +35,24 @@ func (n *Nesting) Add(statement string) {
 	case control == Commit, control == Rollback:
 		*n = Nesting{}
 	case control.Begins():
-		n.begun = len(n.savepoints) == 0
+		n.begun = n.top == nil
 	case n.begun, s.Verb == "":
 	case s.Verb == SetSavepoint:
-		n.savepoints = append(n.savepoints, s.Name)
+		n.top = &openSavepoint{FoldName(s.Name), n.top}
 	default:
-		if at := n.find(s.Name); at >= 0 && s.Verb == RollbackTo {
-			n.savepoints = n.savepoints[:at+1]
-		} else if at >= 0 {
-			n.savepoints = n.savepoints[:at]
+		if found := n.find(s.Name); found != nil && s.Verb == RollbackTo {
+			n.top = found
+		} else if found != nil {
+			n.top = found.below
 		}
 	}
 }
 
-// find returns the position of the newest savepoint with a name, or -1.
-func (n *Nesting) find(name string) int {
-	for at, open := range slices.Backward(n.savepoints) {
-		if FoldName(open) == FoldName(name) {
-			return at
-		}
+// find returns the newest savepoint with a name, or nil.
+func (n *Nesting) find(name string) *openSavepoint {
+	s, name := n.top, FoldName(name)
+	for s != nil && s.name != name {
+		s = s.below
 	}
-	return -1
+	return s
 }

@@ -52,10 +52,13 @@ func (t *readOnlyTx) run(ctx context.Context, e *execution) *fault.Error {
 	all.in = t
 	for all.next(ctx) {
 		if failed := t.runStatement(ctx, e, &all); failed != nil {
-			return fault.AtStatement(all.index(), all.piece.SQL, failed)
+			all.failed = fault.AtStatement(all.index(), all.piece.SQL, failed)
+			break
 		}
 	}
-	if all.failed == nil && e.last == nil { // only comments
+	if all.failed != nil {
+		e.sendPending() // the client must learn which savepoints have moved
+	} else if e.last == nil { // only comments
 		return e.finish(&sqlpb.Done{Index: uint64(t.pin.Index())})
 	}
 	return all.failed
