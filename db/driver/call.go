@@ -22,42 +22,19 @@ type call struct {
 	writes bool
 	// single is set if the text has one statement, atomic if all statements are one write.
 	single, atomic bool
-	// within is set if the request is part of a transaction, which ends with the stream.
-	within bool
-	// begin contains the options of the transaction that the request begins, or nil if the transaction has begun. Until then the
-	// request may be repeated. beginID is the number of the Begin, which precedes the request.
-	begin   *TxOptions
+	// joins is set if the request is part of the Conn's transaction. beginID is the number of the Begin that precedes it.
+	joins   bool
 	beginID uint64
-	// transacts is set if the answer reports the state of the Conn's transaction.
-	transacts bool
-	// repeatTimeout is how long a write whose answer was lost is repeated. Zero selects RepeatPatience.
-	repeatTimeout time.Duration
 	// numbered is set if the request needs a write number. The number stays the same when the request is repeated.
 	numbered bool
 	seq      uint64 // the write number; zero before it is assigned
-	// unknown is the reason why it is not known whether the request was executed; nil while that is known.
-	unknown *Error
-	// lostAt is when the first answer was lost. The request may have run for any time before.
-	lostAt time.Time
-	// refusedAt is when a node first refused the request for lack of a quorum.
-	refusedAt time.Time
-	// moves counts the changes of node or session.
-	moves int
-	// failover is zero if the request stays at a node that refuses it.
-	failover failover
+	history
+	// toReady is set for a read that leaves a node which is not ready. Such a node would refuse or relay a write.
+	toReady bool
 	// stake is what the request loses if it leaves a node that the leader does not hear. departures counts how often
-	// it has done so, the last time at leftAt.
+	// it has done so.
 	stake      waiting.Stake
 	departures int
-	leftAt     time.Time
-	// onlyUnlocks is set for the commit of a transaction that has only read, and has not asked for the lock.
-	onlyUnlocks bool
-	// hasAwaitedHolders is set by awaitHolders.
-	hasAwaitedHolders bool
-	// blank contains the options of the request's transaction if that can begin again at another node, or nil.
-	blank *TxOptions
-	// streamLost is set if the last attempt ended with the loss of its stream.
-	streamLost bool
 	// frame returns the frame of an attempt, which contains the remaining time.
 	frame func(ctx context.Context, id uint64) *sqlpb.ClientFrame
 	// values are the session's values at the first attempt of an Execute, which sets begun.
@@ -90,48 +67,98 @@ func (r *call) run(ctx context.Context) (*Results, error) {
 	for {
 		frame, err := r.attempt(ctx)
 		// An idle session receives the news of its node only together with this answer.
-		if err == nil && r.reads && r.failover.left > 0 && r.leaveUnready(ctx) {
+		if err == nil && r.reads && r.movesLeft > 0 && r.leaveUnready(ctx) {
 			r.cancel.end()
-			r.failover.left--
+			r.movesLeft--
 			continue
 		}
 		if err == nil {
 			return r.newResults(frame)
 		}
-		var refused *Error
-		if errors.As(err, &refused) && refused.Class == ClassOutcomeUnknown && r.repeatable() && (r.streamLost || refused.Retry == RetrySame) {
-			unknown := *refused
-			unknown.Retry = RetryNever // the caller cannot repeat it with the same number
-			r.unknown, r.conn.outcomePending = &unknown, true
-			if r.lostAt.IsZero() {
-				r.lostAt = time.Now()
-			}
+		refused, _ := errors.AsType[*Error](err)
+		r.noteRefusal(refused)
+		if err := r.prepareRetry(ctx, err, refused); err != nil {
+			return nil, err
 		}
-		if refused != nil && refused.term != 0 && !r.hasAwaitedHolders {
-			if r.awaitHolders(ctx, refused.term); ctx.Err() != nil {
-				return nil, r.finalError(ctx, contextEnded(ctx), nil)
-			}
-			continue
+	}
+}
+
+// noteRefusal adds the error of an attempt to the history. refused is nil if no node has answered.
+func (r *call) noteRefusal(refused *Error) {
+	switch {
+	case refused == nil:
+	case refused.Class == ClassOutcomeUnknown && r.repeatable() && (r.streamLost || refused.Retry == RetrySame):
+		r.unknown, r.conn.outcomePending, r.lostAt = new(*refused), true, cmp.Or(r.lostAt, time.Now())
+		r.unknown.Retry = RetryNever // the caller cannot repeat it with the same number
+	case refused.Class == ClassNoQuorum && (refused.term == 0 || r.hasAwaitedHolders):
+		r.refusedAt = cmp.Or(r.refusedAt, time.Now())
+	}
+}
+
+// prepareRetry takes the step that follows a failed attempt. It returns the error of the request, or nil for a retry.
+func (r *call) prepareRetry(ctx context.Context, err error, refused *Error) error {
+	c := r.conn
+	next := r.next(failure{
+		err: err, now: time.Now(), outageTimeout: c.outageTimeout(), within: r.within(), isOver: causeOf(ctx) != nil,
+		isStarting: c.connector.isStarting(), mayLeaveDatabase: c.mayLeaveDatabase(),
+	})
+	switch next {
+	case failAndAvoid:
+		if c.avoid(balance.Refuses); !r.within() && c.canLeave() {
+			c.closeStream()
 		}
-		if r.cameTooEarly(refused) {
-			if err := r.conn.connector.awaitStart(ctx); err != nil {
-				return nil, err
-			}
-			r.refusedAt = time.Time{}
-			continue
+		fallthrough
+	case fail:
+		return r.finalError(ctx, err, refused)
+	case waitForHolders:
+		if r.awaitHolders(ctx, refused.term); ctx.Err() != nil {
+			return r.finalError(ctx, contextEnded(ctx), nil)
 		}
-		if refused != nil && refused.Class == ClassNoQuorum && r.refusedAt.IsZero() {
-			r.refusedAt = time.Now()
+	case waitForStart:
+		r.refusedAt = time.Time{}
+		return c.connector.awaitStart(ctx)
+	case move, moveToVoter:
+		hasMoved := next == move && c.leave(ctx) || next == moveToVoter && c.moveToVoter(ctx)
+		r.movesLeft--
+		if !hasMoved {
+			r.movesLeft = 0
 		}
-		if r.failOver(ctx, refused) || r.leaveDropped(err) {
-			continue
+		if next == moveToVoter && r.toVoter { // a further move could end at a learner again
+			r.movesLeft, r.toVoter = 0, false
 		}
-		if r.seeksNode(err) && (r.streamLost || sleep(ctx, NoQuorumPause) == nil) {
-			continue
+		if !hasMoved {
+			return r.prepareRetry(ctx, err, refused)
 		}
-		if ctx.Err() != nil || !r.shouldRepeat(refused) || r.prepareRepeat(ctx, refused) != nil {
-			return nil, r.finalError(ctx, err, refused)
+		r.rewind()
+	case retryInNewDatabase:
+		c.leaveDropped(err)
+		r.rewind()
+	case retryInNewSession:
+		r.reconnects++
+		c.discardSession()
+	case reconnect, reconnectAndWait:
+		if r.reconnects++; refused != nil && refused.Class == ClassShuttingDown {
+			c.avoid(balance.Lost)
 		}
+		c.closeStream()
+	}
+	if (next == wait || next == reconnectAndWait) && sleep(ctx, NoQuorumPause) != nil {
+		return r.finalError(ctx, err, refused)
+	}
+	return nil
+}
+
+// begins reports whether the Begin of the request's transaction must precede it. Until then it may be repeated.
+func (r *call) begins() bool { return r.joins && r.conn.tx.IsUnsent() }
+
+// within reports whether the request is part of a transaction that ends with the stream.
+func (r *call) within() bool { return r.joins && !r.begins() }
+
+// rewind follows the end of a stream on which the request's transaction, if it has one, has executed nothing.
+func (r *call) rewind() {
+	if r.joins {
+		r.conn.tx.Rewind()
+		r.reads = true
 	}
 }
 
@@ -146,46 +173,6 @@ func (r *call) noteUnknown(err error) error {
 // repeatable reports whether the request may be repeated although it may have been executed. This requires a write
 // number and a single write, because the cluster executes a number once.
 func (r *call) repeatable() bool { return r.numbered && (r.atomic || r.single) }
-
-// shouldRepeat reports whether to repeat the request after a failed attempt. refused is nil if no node answered.
-func (r *call) shouldRepeat(refused *Error) bool {
-	switch {
-	case r.within, r.isSettled():
-		return false
-	case r.unknown != nil:
-		known := refused != nil && !r.streamLost && (refused.isFinal() || refused.Retry != RetrySame || refused.Class == ClassSession)
-		patience := max(cmp.Or(r.repeatTimeout, RepeatPatience), r.conn.outageTimeout())
-		return !known && time.Since(r.lostAt)+NoQuorumPause < patience
-	case refused == nil || refused.Retry != RetrySame:
-		return false
-	case refused.Class == ClassNoQuorum:
-		return time.Since(r.refusedAt)+NoQuorumPause < NoQuorumPatience
-	case refused.Class == ClassShuttingDown, refused.Class == ClassSession:
-		r.moves++
-		return r.moves <= maxMoves
-	}
-	return false
-}
-
-// prepareRepeat waits before the next attempt. The next attempt uses another node if this one is stopping, or if the
-// result of a write is not known: this node may be isolated together with the leader that received the write.
-func (r *call) prepareRepeat(ctx context.Context, refused *Error) error {
-	if refused != nil && refused.Class == ClassSession {
-		r.conn.discardSession()
-		return nil
-	}
-	stops := refused != nil && refused.Class == ClassShuttingDown
-	if stops {
-		r.conn.avoid(balance.Lost)
-	}
-	if stops || r.unknown != nil {
-		r.conn.closeStream()
-	}
-	if stops && r.unknown == nil || refused != nil && errors.Is(refused, errUnheard) {
-		return nil
-	}
-	return sleep(ctx, NoQuorumPause)
-}
 
 // finalError returns the error of a request that is not repeated.
 func (r *call) finalError(ctx context.Context, err error, refused *Error) error {
@@ -203,9 +190,6 @@ func (r *call) finalError(ctx context.Context, err error, refused *Error) error 
 	return r.noteUnknown(r.unknown)
 }
 
-// maxMoves bounds how often one request changes its node or session.
-const maxMoves = 3
-
 // sleep waits for d. It returns an error if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) error {
 	select {
@@ -220,7 +204,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 // RetrySame for an idempotent request, and ClassOutcomeUnknown for any other.
 func (r *call) attempt(ctx context.Context) (*sqlpb.ServerFrame, error) {
 	c := r.conn
-	r.streamLost = false
+	r.streamLost, r.limitsLag = false, false
 	if err := c.ensureReady(ctx); err != nil {
 		if ctx.Err() != nil {
 			return nil, contextEnded(ctx)
@@ -229,7 +213,7 @@ func (r *call) attempt(ctx context.Context) (*sqlpb.ServerFrame, error) {
 	}
 	r.leaveUnready(ctx)
 	r.node = c.name()
-	if r.begin != nil {
+	if r.begins() {
 		c.request++
 		r.beginID = c.request
 	}
@@ -280,8 +264,8 @@ func (r *call) send(ctx context.Context) error {
 	r.limitLag(request)
 	r.cancel.start(ctx, c, r.id)
 	frames := []*sqlpb.ClientFrame{request}
-	if r.begin != nil {
-		frames = []*sqlpb.ClientFrame{r.beginFrame(ctx, r.beginID, r.begin), request}
+	if r.begins() {
+		frames = []*sqlpb.ClientFrame{r.beginFrame(ctx, r.beginID, c.tx.Options()), request}
 	}
 	err := c.send(c.stream, frames...)
 	r.cancel.sent()
@@ -290,7 +274,7 @@ func (r *call) send(ctx context.Context) error {
 		return nil
 	case errors.Is(err, wire.ErrFrameTooLarge):
 		r.cancel.end() // the request was not sent
-		if r.begin != nil {
+		if r.begins() {
 			c.closeStream() // which contains the Begin
 		}
 		return &Error{Class: ClassTooLarge, Retry: RetryNever, Offset: -1, cause: err,
@@ -322,15 +306,13 @@ func (r *call) receive(frame *sqlpb.ServerFrame) (*sqlpb.ServerFrame, error) {
 				frame.Frame = refused
 			}
 			return frame, nil
-		case r.begin != nil && id == r.beginID:
+		case r.begins() && id == r.beginID:
 			if failed, is := frame.Frame.(*sqlpb.ServerFrame_Error); is {
 				refused = failed
 				continue
 			}
-			r.conn.noteBegun(r.begin, frame.GetDone())
-			r.conn.tx.immediate = r.begin.Immediate
-			r.begin, r.within = nil, true
-			r.updateTransaction(frame.GetDone().GetTransaction(), nil)
+			r.conn.noteBegun(r.conn.tx.Options(), frame.GetDone())
+			r.conn.tx.Accept()
 		case id > r.id:
 			r.conn.closeStream()
 			return nil, protocolError("the node answered request %d, but the last request is %d", id, r.id)
@@ -377,7 +359,7 @@ func (r *call) streamError(ctx context.Context, cause error) error {
 	r.conn.connector.holders.noteLostNode()
 	r.conn.avoid(balance.Lost)
 	switch {
-	case r.within:
+	case r.within():
 		return r.conn.loseTransaction(r.node, cmp.Or(causeOf(ctx), cause))
 	case ctx.Err() == nil:
 		return lost(r.node, !r.reads, cause)

@@ -18,19 +18,15 @@ func (c *Conn) Commit(ctx context.Context) error {
 	if c.journal != nil {
 		return c.journal.keep(ctx, func() error { return c.Commit(ctx) })
 	}
-	if c.tx.state == TxNone {
+	if !c.tx.Exists() {
 		return noTransaction("commit")
 	}
 	c.endDeferral()
-	if c.tx.unsent {
-		c.tx = txStatus{}
-		return nil
-	}
-	if _, err := c.inTransaction(); err != nil {
-		if c.tx.unused != nil {
+	if err := c.checkTransaction(); err != nil || c.tx.IsUnsent() {
+		if c.tx.IsUnused() {
 			err = nil // there is nothing to commit
 		}
-		c.tx = txStatus{}
+		c.tx.End()
 		return err
 	}
 	repeatTimeout := c.connector.config.CommitTimeout
@@ -39,26 +35,24 @@ func (c *Conn) Commit(ctx context.Context) error {
 	}
 	c.streaming.buffer()
 	begun := c.tx
-	call := &call{conn: c, single: true, transacts: true, repeatTimeout: repeatTimeout, stake: begun.stake()}
-	if call.within = begun.readOnly; !begun.readOnly {
+	call := &call{conn: c, single: true, stake: c.readStake(""), joins: begun.Options().ReadOnly}
+	call.history = history{transacts: true, repeatTimeout: repeatTimeout, onlyUnlocks: begun.OnlyUnlocks()}
+	if call.frame = call.commitFrame; !call.joins {
 		// The session may now move to other nodes with its id, because the write number identifies the commit.
-		c.tx, c.outcomePending, call.numbered = txStatus{}, true, true
+		c.tx.End()
+		c.outcomePending, call.numbered = true, true
 	}
-	call.frame, call.onlyUnlocks = call.commitFrame, begun.state == TxOpen && !begun.provisional && !begun.immediate
 	err := call.runWithoutRows(ctx)
-	if call.isSettled() {
+	c.tx.End()
+	switch {
+	case call.isSettled(), err == nil && call.joins:
 		return nil
-	}
-	if errors.Is(err, ErrForeignKey) && c.tx.state == TxOpen {
-		c.tx = begun
+	case err == nil:
+		c.markStored(begun.HasChanged())
+		return nil
+	case errors.Is(err, ErrForeignKey) && call.first.GetError().GetTransaction() == sqlpb.Transaction_TRANSACTION_OPEN:
+		c.tx.Restore(begun)
 		return err
-	}
-	c.tx = txStatus{}
-	if err == nil {
-		if !begun.readOnly {
-			c.markStored(begun.hasChangedRows)
-		}
-		return nil
 	}
 	if call.id == 0 { // not sent: the transaction is still open on the node
 		c.closeStream()
@@ -95,7 +89,7 @@ func (c *Conn) ResolveCommit(ctx context.Context, id CommitID) error {
 	c.closeStream()
 	c.session, c.seq, c.storedAt, c.outcomePending = id.Session[:], id.Seq-1, time.Now(), true
 	c.database.id, c.database.pinned = id.Database, true
-	call := &call{conn: c, single: true, transacts: true, numbered: true, lostAt: time.Now()}
+	call := &call{conn: c, single: true, numbered: true, history: history{transacts: true, lostAt: time.Now()}}
 	// The other Conn may have sent the commit, so only a final answer proves a rollback.
 	call.unknown = &Error{Class: ClassOutcomeUnknown, Retry: RetryNever, Offset: -1,
 		Message: "outcome unknown: the cluster cannot tell whether the transaction was committed" + unknownAdvice}
@@ -125,16 +119,15 @@ func (c *Conn) Rollback(ctx context.Context) error {
 	if c.journal != nil {
 		return c.journal.keep(ctx, func() error { return c.Rollback(ctx) })
 	}
-	if c.tx.state == TxNone {
+	if !c.tx.Exists() {
 		return noTransaction("rollback")
 	}
 	c.endDeferral()
 	// The caller of a failed transaction has received its error.
-	unsent, unconfirmed := c.tx.unsent, c.tx.provisional && c.tx.state == TxOpen
-	_, lost := c.inTransaction()
-	stake := c.tx.stake()
+	unsent, unconfirmed := c.tx.IsUnsent(), c.tx.IsProvisional()
+	lost, stake := c.checkTransaction(), c.readStake("")
 	if lost != nil || !unconfirmed { // otherwise the session must stay, because only its node can confirm the results
-		c.tx = txStatus{}
+		c.tx.End()
 	}
 	if lost != nil && unconfirmed {
 		return lost
@@ -145,12 +138,12 @@ func (c *Conn) Rollback(ctx context.Context) error {
 	c.streaming.buffer()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), RollbackTimeout)
 	defer cancel()
-	call := &call{conn: c, single: true, reads: true, transacts: true, within: true, stake: stake}
+	call := &call{conn: c, single: true, reads: true, joins: true, stake: stake}
 	call.frame = func(ctx context.Context, id uint64) *sqlpb.ClientFrame {
 		return &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Rollback{Rollback: &sqlpb.Rollback{Id: id, TimeoutMs: c.timeoutMs(ctx)}}}
 	}
 	err := call.runWithoutRows(ctx)
-	c.tx = txStatus{}
+	c.tx.End()
 	if failed, is := errors.AsType[*Error](err); err == nil || is && failed.Retry == RetryTransaction && !call.streamLost {
 		return err
 	}

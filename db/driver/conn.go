@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver/internal/balance"
+	"github.com/rsqld/rsqld/db/driver/internal/txstate"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -84,8 +85,7 @@ type Conn struct {
 	isValidated bool
 	// minIndex is a log index that reads at LevelSession must see, in addition to what the Connector has seen.
 	minIndex uint64
-	// tx is the state of the open transaction.
-	tx txStatus
+	tx       txstate.Tx
 	// hasTransacted reports that the session has begun a read-write transaction.
 	hasTransacted bool
 	// journal is that of the open transaction, or nil if it needs none.
@@ -145,9 +145,8 @@ func (c *Conn) ensureReady(ctx context.Context) error {
 	}
 	c.streaming.buffer()
 	c.connector.startProbes()
-	if c.tx.state != TxNone && !c.tx.unsent {
-		_, err := c.inTransaction()
-		return err
+	if c.tx.IsSent() {
+		return c.checkTransaction()
 	}
 	if c.hasStrayRequest && !c.outcomePending && !c.hasUnknownWrite {
 		c.hasStrayRequest = false

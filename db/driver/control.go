@@ -13,7 +13,7 @@ import (
 // It returns nil for any other request.
 func (c *Conn) control(ctx context.Context, r Request) (*Results, error) {
 	switch {
-	case r.Statements != nil && c.tx.savepoints.Open():
+	case r.Statements != nil && c.tx.Savepoints().Open():
 		return c.executeDivided(ctx, r)
 	case r.Statements != nil:
 		return nil, nil
@@ -30,7 +30,7 @@ func (c *Conn) control(ctx context.Context, r Request) (*Results, error) {
 		err = c.BeginTransaction(ctx, TxOptions{ReadOnly: r.ReadOnly, Level: r.Level,
 			Immediate: kind == sqltext.BeginImmediate, Concurrent: kind == sqltext.BeginConcurrent,
 			Exclusive: isBeginExclusive(r.SQL)})
-	case kind == sqltext.Commit, c.tx.savepoints.Commits(r.SQL):
+	case kind == sqltext.Commit, c.tx.Savepoints().Commits(r.SQL):
 		err = c.Commit(ctx)
 	case kind == sqltext.Rollback:
 		err = c.Rollback(ctx)
@@ -50,7 +50,7 @@ func (c *Conn) controlScript(ctx context.Context, r Request) (*Results, error) {
 	if parts == nil {
 		return nil, nil
 	}
-	if text, whole := wholeTransactions(parts); whole && c.tx.state == TxNone {
+	if text, whole := wholeTransactions(parts); whole && !c.tx.Exists() {
 		r.Statements, r.Atomic = []Statement{{text, r.Args}}, true
 		results, err := c.execute(ctx, r)
 		last := parts[len(parts)-1]
@@ -99,7 +99,7 @@ func (c *Conn) sequence(ctx context.Context, parts []Request) (*Results, error) 
 	all := &Results{call: &call{conn: c}, buffered: true}
 	begin := -1 // the part that has begun the open transaction
 	for i, part := range parts {
-		if c.tx.state == TxNone {
+		if !c.tx.Exists() {
 			begin = i
 		}
 		results, err := c.Execute(ctx, part)
@@ -112,7 +112,7 @@ func (c *Conn) sequence(ctx context.Context, parts []Request) (*Results, error) 
 			break
 		}
 	}
-	if begin >= 0 && c.tx.state != TxNone && IsOutage(all.failure) { // the next user of a pool would join it
+	if begin >= 0 && c.tx.Exists() && IsOutage(all.failure) { // the next user of a pool would join it
 		c.journal.end()
 		_ = c.Rollback(ctx) // it always ends the transaction, and the caller receives the error of the text
 		if begin == 0 {     // nothing of the text remains

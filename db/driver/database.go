@@ -71,7 +71,7 @@ func (c *Conn) resumption() resumption {
 // reports whether it did.
 func (c *Conn) leaveDropped(err error) bool {
 	refused, is := errors.AsType[*Error](err) // errors.Is would also match the cause of an unknown outcome
-	if !is || refused.Class != ClassNoDatabase || !c.database.replaceable || c.outcomePending {
+	if !is || refused.Class != ClassNoDatabase || !c.mayLeaveDatabase() {
 		return false
 	}
 	c.discardSession()
@@ -79,18 +79,8 @@ func (c *Conn) leaveDropped(err error) bool {
 	return true
 }
 
-// leaveDropped prepares another attempt of a request that the drop of its database has prevented, and reports whether there is
-// one.
-func (r *call) leaveDropped(err error) bool {
-	c, begin := r.conn, r.failover.begin
-	if r.within && begin == nil || !c.leaveDropped(err) {
-		return false
-	}
-	if begin != nil { // the transaction has executed nothing
-		c.tx, r.begin, r.within = txStatus{}, begin, false
-	}
-	return true
-}
+// mayLeaveDatabase reports whether nothing depends on the database that the session has had.
+func (c *Conn) mayLeaveDatabase() bool { return c.database.replaceable && !c.outcomePending }
 
 // checkDatabase returns an error if a node has opened a session with another database than the wanted one. A node that does not
 // know named databases ignores the name, and would execute all statements in the default one.

@@ -43,7 +43,7 @@ func (c *Conn) mayControl(statement string) bool {
 // the statements around them, so that an atomic request is undone as a whole. It returns nil if the request needs no
 // division.
 func (c *Conn) divide(r Request) (parts []Request, _ error) {
-	nesting := c.tx.savepoints
+	nesting := c.tx.Savepoints()
 	if !c.ownsSavepoints() {
 		nesting.Add("BEGIN")
 	}

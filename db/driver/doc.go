@@ -38,23 +38,28 @@
 // uses a number for two requests, and the cluster executes a number once. Id and number stay the same when the Conn
 // moves to another node. The cases:
 //
-//	event                                           action of the driver
-//	no node can be reached                          ErrUnreachable; nothing was sent
-//	the node was lost before the request was sent   sends it to another node
-//	the node shuts down and refuses                 sends it to another node
-//	the node is stale or has no quorum              sends it to another node, up to three times
-//	no node has a quorum, nothing was executed      repeats it with the same number, for NoQuorumPatience
-//	lost after sending, the request only reads      sends it to another node, unless the caller has received rows
-//	lost after sending, one write                   repeats it with the same number, for RepeatPatience
-//	lost after sending, several writes, not atomic  ErrOutcomeUnknown
-//	the session has expired, sent once              repeats it in a new session
-//	lost before the first statement after BEGIN     begins the transaction on another node
-//	lost in a transaction                           an error with RetryTransaction, until Rollback or Commit
-//	lost while committing                           requests the result with the same number, from any node
-//	the database was dropped, nothing was executed  ErrNoDatabase; a Conn from a pool tries the name again
-//	the database was dropped, an answer was lost    ErrOutcomeUnknown; the write is never sent to a new database
-//	the context ends                                cancels the request, waits for the answer for CancelGrace at most
-//	the deadline of the context passes              the same, but waits for 300 ms at most
+//	event                                           what follows
+//	no node can be reached                          fail: ErrUnreachable; nothing was sent
+//	the node was lost before the request was sent   move to another node
+//	the node shuts down and refuses                 move, up to three times
+//	the node is stale or has no quorum              move, up to three times
+//	a learner refuses what a voter may execute      move to a voter
+//	no node has a quorum, nothing was executed      wait and retry with the same number, for NoQuorumPatience
+//	the same, and an embedded node is starting      wait for Config.AwaitStart
+//	a new leader, and a transaction to repeat       wait for that transaction
+//	lost after sending, the request only reads      move, unless the caller has received rows
+//	lost after sending, one write                   move and retry with the same number, for RepeatPatience
+//	lost after sending, several writes, not atomic  fail: ErrOutcomeUnknown
+//	the session has expired, sent once              retry in a new session
+//	lost before the first statement after BEGIN     move, and begin the transaction there
+//	lost in a transaction                           fail with RetryTransaction, until Rollback or Commit
+//	lost while committing                           move, and request the result with the same number
+//	the database was dropped, nothing was executed  fail: ErrNoDatabase; a Conn from a pool tries the name again
+//	the database was dropped, an answer was lost    fail: ErrOutcomeUnknown; no new database gets the write
+//	the context ends                                cancel, and wait for the answer for CancelGrace at most
+//	the deadline of the context passes              the same, but wait for 300 ms at most
+//
+// A write with an unknown outcome can still take effect later, but not after a later write of its Conn.
 //
 // A session of [Connector.OpenWaiting] waits for a node and a quorum up to its busy timeout.
 //

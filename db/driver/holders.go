@@ -42,7 +42,7 @@ func (h *lockHolders) noteLostNode() {
 // joinHolders adds the transaction to the lockHolders once it has the lock.
 func (j *journal) joinHolders() {
 	c, o := j.conn, j.options
-	hasLock := (o.Immediate || len(j.entries) > 0) && (o.isPlain() || j.keepsLock())
+	hasLock := (o.Immediate || len(j.entries) > 0) && (o.IsPlain() || j.keepsLock())
 	if h := &c.connector.holders; hasLock && c.holding == nil && h.term.Load() != 0 {
 		c.holding, _ = h.queue.enter(context.Background(), true, 0)
 	}
@@ -64,9 +64,9 @@ func (r *call) awaitHolders(ctx context.Context, term uint64) {
 		return
 	}
 	// A node that stops during the wait would itself wait for the empty transaction.
-	if begin := r.failover.begin; begin != nil && !h.queue.isEmpty() {
+	if r.opens && !h.queue.isEmpty() {
 		c.closeStream()
-		c.tx, r.begin, r.within = txStatus{}, begin, false
+		r.rewind()
 	}
 	t, waited := h.queue.enter(ctx, false, turnLimit(ctx, max(c.lockTimeout()-c.queued, 0)))
 	if t != nil {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/rsqld/rsqld/db/driver/internal/txstate"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -31,7 +32,7 @@ var errDiffers = errors.New("a request has another answer")
 // journal contains the requests of the open transaction of a Conn.
 type journal struct {
 	conn    *Conn
-	options TxOptions
+	options txstate.Options
 	values  *sqlpb.SessionValues // before the transaction
 	entries []journalEntry
 	bytes   int
@@ -58,12 +59,12 @@ type journalEntry struct {
 }
 
 // beginRecorded begins a transaction of the program, with a journal if it needs one.
-func (c *Conn) beginRecorded(ctx context.Context, o TxOptions) error {
+func (c *Conn) beginRecorded(ctx context.Context, o txstate.Options) error {
 	begin, repeats := func() error { return c.begin(ctx, o) }, c.connector.config.RepeatTransactions
-	if c.tx.state != TxNone || !repeats && !o.lazy {
+	if c.tx.Exists() || !repeats && !o.Lazy {
 		return c.outlast(ctx, begin)
 	}
-	o.Level = cmp.Or(o.Level, c.level)
+	o.Level = cmp.Or(o.Level, string(c.level))
 	j := &journal{conn: c, options: o, values: c.values, repeats: repeats}
 	defer j.rest()
 	if !o.Immediate {
@@ -75,7 +76,8 @@ func (c *Conn) beginRecorded(ctx context.Context, o TxOptions) error {
 	})
 	if err == nil && j.keepsLock() {
 		// Only repeat may begin it again, because it checks the number.
-		j.immediate, c.tx.unused = c.connector.writers.immediates.Add(1), nil
+		j.immediate = c.connector.writers.immediates.Add(1)
+		c.tx.Use()
 	}
 	return err
 }
@@ -83,7 +85,7 @@ func (c *Conn) beginRecorded(ctx context.Context, o TxOptions) error {
 // keepsLock reports whether the transaction is known to be exclusive. One of the cluster's default kind is not.
 func (j *journal) keepsLock() bool {
 	o := j.options
-	return !o.ReadOnly && (o.Exclusive || o.Immediate) && !(o.isAdaptable() && j.conn.connector.writers.adapts.Load())
+	return !o.ReadOnly && (o.Exclusive || o.Immediate) && !(o.IsAdaptable() && j.conn.connector.writers.adapts.Load())
 }
 
 // awaitTurn waits for the other writers of the Connector before a request takes the write lock for the transaction.
@@ -101,7 +103,7 @@ func (j *journal) awaitTurn(ctx context.Context, writes bool) {
 
 // rest ends a call of the program.
 func (j *journal) rest() {
-	if j.conn.tx.state != TxOpen {
+	if !j.conn.tx.Works() {
 		j.end()
 		return
 	}
@@ -143,7 +145,7 @@ func (j *journal) end() {
 
 // stopRepeating makes a loss final. A lazy transaction still needs its journal for its first write. j may be nil.
 func (j *journal) stopRepeating() {
-	if j != nil && j.options.lazy {
+	if j != nil && j.options.Lazy {
 		j.repeats = false
 	} else {
 		j.end()
@@ -152,7 +154,7 @@ func (j *journal) stopRepeating() {
 
 // execute executes a request in the transaction, and records it.
 func (j *journal) execute(ctx context.Context, request packedRequest) (*Results, error) {
-	if j.options.lazy {
+	if j.options.Lazy {
 		return j.executeLazily(ctx, request)
 	}
 	takesLock := !j.hasQueued && len(j.entries) == 0 // with the lock, it would wait for writers that wait for it
@@ -216,7 +218,7 @@ func (j *journal) receive(ctx context.Context, request packedRequest) (results *
 // keep calls f, which sends a request of the transaction or ends it. If the transaction is lost, keep repeats it and calls f
 // again. If that is not possible, the error and the state of the Conn are those of the loss.
 func (j *journal) keep(ctx context.Context, f func() error) error {
-	c, savepoints := j.conn, j.conn.tx.savepoints
+	c, before := j.conn, j.conn.tx
 	c.journal = nil // the calls below are not recorded
 	j.wake()
 	defer j.rest()
@@ -230,13 +232,13 @@ func (j *journal) keep(ctx context.Context, f func() error) error {
 			lost, values := c.tx, c.values
 			if failed = j.repeat(ctx); failed != nil {
 				c.closeStream()
-				if c.tx, c.values = lost, values; lost.state == TxOpen && lost.unused == nil {
-					c.tx.state = TxFailed
-					c.tx.cause, _ = errors.AsType[*Error](err)
+				c.tx.Restore(lost)
+				if c.values = values; lost.Works() && !lost.IsUnused() {
+					c.tx.Fail(err)
 				}
 				return failed
 			}
-			c.tx.savepoints = savepoints
+			c.tx.Replace(before)
 		}
 		err = f()
 		return err
@@ -270,7 +272,7 @@ func (j *journal) repeat(ctx context.Context) error {
 		if j.immediate != j.conn.connector.writers.immediates.Load() {
 			return errDiffers
 		}
-		j.conn.tx.unused = nil
+		j.conn.tx.Use()
 	}
 	for _, entry := range j.entries {
 		if err := j.replay(ctx, entry); err != nil {
@@ -282,7 +284,8 @@ func (j *journal) repeat(ctx context.Context) error {
 
 // beginAgain begins a transaction to replace one that has ended at its node.
 func (j *journal) beginAgain(ctx context.Context) error {
-	j.conn.tx, j.conn.values = txStatus{}, j.values
+	j.conn.tx.End()
+	j.conn.values = j.values
 	return j.conn.begin(ctx, j.options)
 }
 
@@ -294,7 +297,7 @@ func (j *journal) replay(ctx context.Context, entry journalEntry) error {
 		return err
 	case !whole:
 		return cmp.Or(results.Close(), errDiffers)
-	case entry.hash(results, err) != entry.answer || j.conn.tx.state != TxOpen:
+	case entry.hash(results, err) != entry.answer || !j.conn.tx.Works():
 		return errDiffers
 	}
 	return nil

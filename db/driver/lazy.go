@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/rsqld/rsqld/db/driver/internal/txstate"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -29,7 +30,7 @@ func (j *journal) executeLazily(ctx context.Context, request packedRequest) (*Re
 			return nil, err
 		}
 	}
-	j.options.lazy = false
+	j.options.Lazy = false
 	return j.execute(ctx, request)
 }
 
@@ -48,9 +49,10 @@ func (j *journal) takeSnapshot(ctx context.Context) error {
 		return nil
 	}
 	c, unsent, o := j.conn, j.conn.tx, j.options
-	c.tx, o.ReadOnly = txStatus{}, true
+	c.tx.End()
+	o.ReadOnly = true
 	if err := c.begin(ctx, o); err != nil {
-		c.tx = unsent
+		c.tx.Restore(unsent)
 		return err
 	}
 	j.options = o
@@ -65,16 +67,19 @@ func (j *journal) upgrade(ctx context.Context) error {
 	err := c.Rollback(ctx)
 	if err == nil {
 		j.awaitTurn(ctx, true)
-		err = j.persist(ctx, func() error { return j.validate(ctx, reading.snapshot) })
+		err = j.persist(ctx, func() error { return j.validate(ctx, reading.Snapshot()) })
 	}
 	if err == nil {
-		c.journal, c.tx.savepoints = j, reading.savepoints
+		c.journal = j
+		c.tx.Replace(reading)
 		return nil
 	}
 	j.end()
 	c.closeStream()
-	c.tx = txStatus{state: TxFailed, savepoints: reading.savepoints, cause: c.upgradeError(err)}
-	return c.tx.cause
+	c.tx.Restore(reading)
+	c.tx.Use()
+	c.tx.Fail(c.upgradeError(err))
+	return c.tx.Cause()
 }
 
 // validate begins the exclusive transaction. It returns errDiffers unless the earlier results are true in it.
@@ -88,7 +93,7 @@ func (j *journal) validate(ctx context.Context, snapshot uint64) error {
 		if !isProven && entry.request.reads {
 			continue
 		}
-		if err := j.replay(ctx, entry); errors.Is(err, errDiffers) && c.tx.state == TxOpen {
+		if err := j.replay(ctx, entry); errors.Is(err, errDiffers) && c.tx.Works() {
 			isProven = false
 		} else if err != nil {
 			return err
@@ -120,8 +125,8 @@ func (c *Conn) lastEntry(ctx context.Context) (uint64, error) {
 	}
 	// Only a snapshot has an index that the writes of other databases do not change.
 	reader := &Conn{connector: c.connector, database: c.database}
-	err = reader.begin(ctx, TxOptions{ReadOnly: true, Level: LevelLinearizable, brief: true})
-	return reader.tx.snapshot, cmp.Or(err, reader.Close())
+	err = reader.begin(ctx, txstate.Options{ReadOnly: true, Level: string(LevelLinearizable), Brief: true})
+	return reader.tx.Snapshot(), cmp.Or(err, reader.Close())
 }
 
 // upgradeError returns the error of a lazy transaction that cannot become an exclusive one.

@@ -77,7 +77,7 @@ func (c *Conn) outlast(ctx context.Context, attempt func() error) error {
 	}
 	for begun := time.Now(); ; {
 		err := attempt()
-		if !IsOutage(err) || !wasRefused(err) || c.tx.state == TxFailed || !c.pauseInOutage(ctx, begun) {
+		if !IsOutage(err) || !wasRefused(err) || c.tx.Exists() && !c.tx.Works() || !c.pauseInOutage(ctx, begun) {
 			return err
 		}
 	}

@@ -74,7 +74,7 @@ func (c *Conn) execute(ctx context.Context, r Request) (*Results, error) {
 		level: cmp.Or(r.Level, c.isolation, c.level), maxStaleness: cmp.Or(r.MaxStaleness, c.connector.config.MaxStaleness),
 		acknowledged: r.Acknowledged, atomic: r.Atomic, readOnly: r.ReadOnly, heavy: r.Heavy, key: r.Key,
 	}
-	if c.tx.state == TxNone { // a transaction has waited at its beginning
+	if !c.tx.Exists() { // a transaction has waited at its beginning
 		if err := c.awaitLevel(ctx, packed.level); err != nil {
 			return nil, err
 		}
@@ -84,7 +84,7 @@ func (c *Conn) execute(ctx context.Context, r Request) (*Results, error) {
 		switch {
 		case c.journal != nil:
 			results, err = c.journal.execute(ctx, packed)
-		case c.connector.config.RepeatTransactions && c.tx.state == TxNone && packed.needsLock():
+		case c.connector.config.RepeatTransactions && !c.tx.Exists() && packed.needsLock():
 			results, err = c.executeInTurn(ctx, packed)
 		default:
 			results, err = c.executePacked(ctx, packed)
@@ -106,21 +106,17 @@ type packedRequest struct {
 
 // executePacked executes a request without recording it.
 func (c *Conn) executePacked(ctx context.Context, r packedRequest) (*Results, error) {
-	within, begin, err := c.useTransaction(ctx)
-	if err != nil {
+	if err := c.useTransaction(ctx); err != nil {
 		return nil, err
 	}
-	call := &call{conn: c, single: r.single, reads: r.reads, atomic: r.atomic, transacts: true, within: within, begin: begin}
-	call.failover = failover{left: maxMoves, begin: begin}
-	call.failover.toReady = begin == nil && !r.needsLock() && c.prefersReady(r.level)
-	if call.reads {
+	call := &call{conn: c, single: r.single, writes: !r.reads, atomic: r.atomic, joins: c.tx.Exists()}
+	call.history = history{transacts: true, movesLeft: maxMoves, opens: call.begins()}
+	call.toReady = !call.opens && !r.needsLock() && c.prefersReady(r.level)
+	if r.reads {
 		c.reads++
 	}
-	inTransaction := within || begin != nil
-	call.writes = !call.reads
-	call.numbered = call.writes && !inTransaction
-	call.reads = call.reads || begin != nil // a transaction whose first answer is lost has no effect
-	call.blank, c.tx.blank = cmp.Or(begin, c.tx.blank), nil
+	call.numbered = call.writes && !call.joins
+	call.reads = r.reads || call.opens // a transaction whose first answer is lost has no effect
 	call.stake = call.stakeOf(r)
 	if r.key != "" && call.numbered && !call.repeatable() {
 		return nil, protocolError("a request with a key must be atomic or a single statement")
@@ -133,7 +129,7 @@ func (c *Conn) executePacked(ctx context.Context, r packedRequest) (*Results, er
 		f := new(executeFrame)
 		f.execute = sqlpb.Execute{
 			Id: id, Statements: r.statements, Atomic: r.atomic, Level: levels[r.level], Seq: call.seq, TimeoutMs: c.timeoutMs(ctx),
-			MaxStalenessMs: milliseconds(r.maxStaleness), ReadOnly: r.readOnly, Heavy: r.heavy, InTransaction: inTransaction,
+			MaxStalenessMs: milliseconds(r.maxStaleness), ReadOnly: r.readOnly, Heavy: r.heavy, InTransaction: call.joins,
 			Repeated: call.unknown != nil, SessionValues: call.values, Key: r.key, Acknowledged: r.acknowledged,
 			OnlyTerm: call.onlyTerm(),
 		}
@@ -144,13 +140,7 @@ func (c *Conn) executePacked(ctx context.Context, r packedRequest) (*Results, er
 		return &f.frame
 	}
 	results, err := call.run(ctx)
-	if err != nil && call.begin != nil { // the transaction has not begun
-		c.tx = txStatus{state: TxOpen, unused: call.begin, unsent: true}
-	} else if c.tx.state == TxOpen && wasRefused(err) && call.blank != nil {
-		c.tx.blank = call.blank
-	} else if call.writes && c.tx.state == TxOpen && !c.tx.readOnly {
-		c.tx.provisional = true
-	}
+	c.tx.Execute(call.writes, wasRefused(err))
 	return results, err
 }
 
@@ -164,6 +154,9 @@ type executeFrame struct {
 // idempotentVerbs are the control commands that may be executed twice.
 var idempotentVerbs = map[string]bool{"nodes": true, "status": true, "leader": true, "health": true, "sessions": true, "time": true, "prepare": true, "backup": true, "dump": true, "changes": true,
 	"upload": true} // a part that arrives twice is stored once
+
+// localVerbs are the control commands whose answer or state belongs to one node. They are not repeated at another one.
+var localVerbs = map[string]bool{"health": true, "leader": true, "changes": true, "upload": true, "restore": true}
 
 // longVerbs are the control commands whose duration depends on the size of the database. Only the caller's context
 // bounds them, not Config.Timeout.
@@ -184,9 +177,9 @@ func (c *Conn) sendControl(ctx context.Context, verb string, args []string) (*Re
 	if verb == "prepare" { // the others describe their node or cannot be repeated
 		call.stake = c.readStake("")
 	}
-	call.failover.toVoter = c.tx.state == TxNone
-	if c.tx.state == TxNone && !localVerbs[verb] {
-		call.failover.left = maxMoves
+	call.toVoter = !c.tx.Exists()
+	if !c.tx.Exists() && !localVerbs[verb] {
+		call.movesLeft = maxMoves
 	}
 	call.frame = func(ctx context.Context, id uint64) *sqlpb.ClientFrame {
 		control := wire.NewControl(id, verb, args...)

@@ -10,7 +10,7 @@ import (
 
 // ownsSavepoints reports whether a savepoint statement may begin or end a transaction. In a transaction that BEGIN began
 // it cannot, and the node alone executes it.
-func (c *Conn) ownsSavepoints() bool { return c.tx.state == TxNone || c.tx.savepoints.Open() }
+func (c *Conn) ownsSavepoints() bool { return !c.tx.Exists() || c.tx.Savepoints().Open() }
 
 func isSavepoint(statement string) bool {
 	_, _, is := sqltext.ParseSavepoint(statement)
@@ -20,7 +20,7 @@ func isSavepoint(statement string) bool {
 // savepoint executes a savepoint statement. Outside a transaction, SAVEPOINT begins one, and the release of this
 // savepoint commits it.
 func (c *Conn) savepoint(ctx context.Context, r Request, s sqltext.Savepoint) (*Results, error) {
-	begins := c.tx.state == TxNone
+	begins := !c.tx.Exists()
 	if begins {
 		if s.Verb != sqltext.SetSavepoint {
 			return nil, sqlError("no such savepoint: " + s.Name)
@@ -30,7 +30,7 @@ func (c *Conn) savepoint(ctx context.Context, r Request, s sqltext.Savepoint) (*
 		}
 	}
 	results, err := c.execute(ctx, r)
-	if err != nil && s.Verb == sqltext.RollbackTo && c.Transaction() == TxFailed && c.tx.savepoints.Commits(release(s)) {
+	if err != nil && s.Verb == sqltext.RollbackTo && c.Transaction() == TxFailed && c.tx.Savepoints().Commits(release(s)) {
 		// All changes are undone. An error would keep the program from the RELEASE, which reports it and ends the transaction.
 		results, err = c.empty(), nil
 	}
@@ -40,7 +40,7 @@ func (c *Conn) savepoint(ctx context.Context, r Request, s sqltext.Savepoint) (*
 		}
 		return nil, err
 	}
-	c.tx.savepoints.Add(r.SQL)
+	c.tx.MoveSavepoint(r.SQL)
 	return results, nil
 }
 
@@ -50,7 +50,7 @@ func release(s sqltext.Savepoint) string { return "RELEASE " + sqltext.QuoteName
 // of the outermost, its RELEASE must not commit, so the driver follows the statements that have succeeded.
 func (c *Conn) executeNested(ctx context.Context, r Request) (*Results, error) {
 	results, err := c.execute(ctx, r)
-	if err != nil || !c.tx.savepoints.Open() || r.all(func(text string) bool { return c.parts(text) == nil }) {
+	if err != nil || !c.tx.Savepoints().Open() || r.all(func(text string) bool { return c.parts(text) == nil }) {
 		return results, err
 	}
 	var statements []string
@@ -65,8 +65,8 @@ func (c *Conn) executeNested(ctx context.Context, r Request) (*Results, error) {
 		}
 	}
 	for _, statement := range statements {
-		if c.tx.savepoints.Open() { // otherwise an error has ended the transaction
-			c.tx.savepoints.Add(statement)
+		if c.tx.Savepoints().Open() { // otherwise an error has ended the transaction
+			c.tx.MoveSavepoint(statement)
 		}
 	}
 	return results, nil

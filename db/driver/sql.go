@@ -166,7 +166,7 @@ func (c *Conn) ResetSession(ctx context.Context) error {
 		c.setIdle(false)
 		return nil
 	}
-	if c.tx.state != TxNone { // begun by the text BEGIN, which database/sql does not notice
+	if c.tx.Exists() { // begun by the text BEGIN, which database/sql does not notice
 		c.journal.end()
 		_ = c.Rollback(ctx) // it always ends the transaction, and nobody is left to act on its results
 	}
@@ -226,7 +226,7 @@ func (c *Conn) SetState(state []byte) error {
 func (c *Conn) IsValid() bool {
 	c.isValidated = true
 	c.endLoan()
-	if c.tx.state != TxNone && !c.loan.continues && !c.closed {
+	if c.tx.Exists() && !c.loan.continues && !c.closed {
 		c.journal.end()
 		_ = c.Rollback(context.Background()) // it always ends the transaction, and nobody is left to act on its results
 	}
@@ -245,7 +245,7 @@ type loan struct {
 
 // endLoan decides whether the next user of the Conn continues its transaction.
 func (c *Conn) endLoan() {
-	c.loan = loan{continues: c.tx.state != TxNone && (c.loan.continues || c.loan.texts == 1)}
+	c.loan = loan{continues: c.tx.Exists() && (c.loan.continues || c.loan.texts == 1)}
 }
 
 // Prepare implements [driver.Conn].
@@ -259,7 +259,7 @@ func (c *Conn) PrepareContext(ctx context.Context, query string) (driver.Stmt, e
 	if c.closed {
 		return nil, driver.ErrBadConn
 	}
-	if c.tx.state == TxNone && c.parts(query) == nil {
+	if !c.tx.Exists() && c.parts(query) == nil {
 		if err := c.awaitLevel(ctx, levelOf(ctx)); err != nil {
 			return nil, err
 		}

@@ -19,7 +19,7 @@ type tx struct{ conn *Conn }
 func (t tx) Commit() error {
 	t.conn.isolation = ""
 	err := t.conn.Commit(context.Background())
-	if t.conn.tx.state == TxNone {
+	if !t.conn.tx.Exists() {
 		return err
 	}
 	return errors.Join(err, t.Rollback())
@@ -37,7 +37,7 @@ func (c *Conn) BeginTx(ctx context.Context, opts driver.TxOptions) (driver.Tx, e
 	if c.closed {
 		return nil, driver.ErrBadConn
 	}
-	if c.tx.state != TxNone {
+	if c.tx.Exists() {
 		// The text BEGIN began a transaction on this connection, which database/sql does not notice.
 		return nil, sqlError("cannot start a transaction within a transaction")
 	}

@@ -43,9 +43,3 @@ func (c *Conn) awaitLevel(ctx context.Context, level Level) error {
 	}
 	return c.connector.awaitStart(ctx)
 }
-
-// cameTooEarly reports whether a request may be repeated after awaitStart.
-func (r *call) cameTooEarly(refused *Error) bool {
-	return r.conn.connector.isStarting() && refused != nil && refused.Class == ClassNoQuorum &&
-		refused.Retry == RetrySame && !r.within && r.unknown == nil
-}

@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -36,52 +35,25 @@ const (
 	TxFailed
 )
 
-// txStatus is the state of the Conn's transaction.
-type txStatus struct {
-	state TxState
-	// readOnly is set if the transaction reads a snapshot. The result of its end does not matter.
-	readOnly bool
-	// immediate is set if the program has asked for the lock, which it may use as a mutex.
-	immediate bool
-	// snapshot is the index of the last entry of the database that a read-only transaction sees.
-	snapshot uint64
-	// provisional is set from the first write on. Results may then depend on commits that a lost leader takes with it.
-	provisional bool
-	// hasChangedRows reports that a commit would certainly be a log entry.
-	hasChangedRows bool
-	// cause is the error that ended the transaction; nil if it did not fail or the error is not known.
-	cause *Error
-	// savepoints contains the savepoints, if one of them began the transaction. Its release commits.
-	savepoints sqltext.Nesting
-	// unused contains the options of a transaction without requests. If its node is lost, it begins again on another one.
-	unused *TxOptions
-	// blank contains the options of a read-write transaction that has neither taken the lock nor executed a statement.
-	blank *TxOptions
-	// unsent is set if the Begin of the unused transaction is sent together with its first request.
-	unsent bool
-}
-
 // Transaction returns the state of the Conn's transaction, as reported by its node.
 func (c *Conn) Transaction() TxState {
-	if c.tx.state == TxOpen && !c.tx.unsent && (c.stream == nil || c.stream.Err() != nil) {
+	switch {
+	case !c.tx.Exists():
+		return TxNone
+	case !c.tx.Works(), c.tx.IsSent() && !c.Connected():
 		return TxFailed
 	}
-	return c.tx.state
+	return TxOpen
 }
 
 // updateTransaction stores the state of the transaction that an answer reports. Answers to Control do not report it.
-func (r *call) updateTransaction(now sqlpb.Transaction, why *Error) {
-	if !r.transacts {
-		return
-	}
-	c := r.conn
-	switch now {
-	case sqlpb.Transaction_TRANSACTION_NONE:
-		c.tx = txStatus{}
-	case sqlpb.Transaction_TRANSACTION_OPEN:
-		c.tx.state, c.tx.cause = TxOpen, nil
-	case sqlpb.Transaction_TRANSACTION_FAILED:
-		c.tx.state, c.tx.cause = TxFailed, why
+func (r *call) updateTransaction(now sqlpb.Transaction, why error) {
+	switch tx := &r.conn.tx; {
+	case !r.transacts || !tx.IsSent():
+	case now == sqlpb.Transaction_TRANSACTION_NONE:
+		tx.End()
+	case now == sqlpb.Transaction_TRANSACTION_FAILED:
+		tx.Fail(why)
 	}
 }
 
@@ -113,22 +85,17 @@ func lostTransaction(node string, cause error) *Error {
 // loseTransaction records that the transaction was lost with its stream.
 func (c *Conn) loseTransaction(node string, cause error) *Error {
 	why := lostTransaction(node, cause)
-	c.tx.state, c.tx.cause = TxFailed, why
+	c.tx.Fail(why)
 	return why
 }
 
-// inTransaction reports whether a transaction is open. After the loss of its node it returns an error, until Rollback
-// or Commit ends the transaction.
-func (c *Conn) inTransaction() (bool, error) {
-	if c.tx.state == TxNone {
-		return false, nil
+// checkTransaction returns an error after the loss of the transaction's node, until Rollback or Commit ends it.
+func (c *Conn) checkTransaction() error {
+	if !c.tx.IsSent() || c.Connected() {
+		return nil
 	}
-	if c.stream == nil || c.stream.Err() != nil {
-		if c.tx.cause == nil {
-			c.tx.cause = lostTransaction(c.name(), errors.New("the stream broke"))
-		}
-		c.tx.state = TxFailed
-		return true, c.tx.cause
+	if c.tx.Cause() == nil {
+		c.loseTransaction(c.name(), errors.New("the stream broke"))
 	}
-	return true, nil
+	return c.tx.Cause()
 }

@@ -22,30 +22,21 @@ func (c *Conn) newWait(stake waiting.Stake) waiting.Request {
 	return waiting.Request{Node: c.node, Address: c.address, Stake: stake, Stream: c.stream}
 }
 
-// readStake returns the stake of a request at a level that changes nothing.
+// readStake returns the stake of a request in a transaction, or of one at a level that changes nothing.
 func (c *Conn) readStake(level Level) waiting.Stake {
 	switch {
-	case c.tx.state != TxNone && !c.tx.unsent:
-		return c.tx.stake()
-	case c.prefersReady(level):
+	case !c.tx.IsSent() && c.prefersReady(level):
 		return waiting.WorkAtNode
+	case c.tx.IsSent() && !c.tx.IsBlank() && !c.tx.Options().ReadOnly: // of the others, the leader knows nothing
+		return waiting.Transaction
 	}
 	return waiting.Outcome
-}
-
-// stake returns the stake of a request in the transaction. The leader knows neither a snapshot nor a blank transaction,
-// so it cannot tell whether they have ended.
-func (t *txStatus) stake() waiting.Stake {
-	if t.readOnly || t.blank != nil {
-		return waiting.Outcome
-	}
-	return waiting.Transaction
 }
 
 // stakeOf returns the stake of the call that executes a request.
 func (r *call) stakeOf(request packedRequest) waiting.Stake {
 	switch {
-	case r.blank != nil:
+	case r.conn.tx.IsBlank():
 		return waiting.WorkAtLeader
 	case r.numbered && !r.repeatable():
 		return waiting.Outcome
@@ -59,24 +50,13 @@ func (r *call) stakeOf(request packedRequest) waiting.Stake {
 func (r *call) leaveEarly(ctx context.Context) error {
 	r.conn.closeStream()
 	r.leftAt, r.conn.hasStrayRequest = time.Now(), true
-	if r.blank != nil {
-		r.conn.tx, r.begin, r.within, r.reads = txStatus{}, r.blank, false, true
+	if r.conn.tx.IsBlank() {
+		r.rewind()
 	}
 	if r.departures++; r.departures == maxMoves { // a load balancer may lead to the same node again and again
 		r.stake = waiting.Outcome
 	}
 	return r.streamError(ctx, errUnheard)
-}
-
-// isSettled reports whether a commit that has left its node needs no answer. A quorum has confirmed each read of its
-// transaction, and the lock is gone, so nothing remains to be done.
-func (r *call) isSettled() bool { return r.onlyUnlocks && r.departures > 0 }
-
-// seeksNode reports whether an attempt has failed only because the request has left its node early. That node might
-// have answered, so the search for another one is more patient than after a loss.
-func (r *call) seeksNode(err error) bool {
-	lacksNode := errors.Is(err, errUnheard) || errors.Is(err, ErrUnreachable) && IsOutage(err)
-	return lacksNode && !r.within && r.unknown == nil && time.Since(r.leftAt) < RepeatPatience
 }
 
 // leaveUnheard moves the session before a request, if another session has learned that the leader does not hear its
