@@ -128,6 +128,7 @@ func (c *Conn) useTransaction(ctx context.Context) error {
 	}
 	lost := c.tx
 	if c.tx.End(); c.begin(ctx, lost.Options()) != nil {
+		c.closeStream() // its node would report that there is no transaction, which would end the lost one
 		c.tx.Restore(lost)
 		return err
 	}

@@ -102,7 +102,9 @@ func (m *modelCluster) dial(ctx context.Context, address string) (Stream, error)
 	if s.ofProgram = ctx.Value(backgroundKey{}) == nil; s.ofProgram {
 		took += time.Millisecond
 	}
-	time.Sleep(took)
+	if err := sleep(ctx, took); err != nil {
+		return nil, err
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if time.Now().Before(m.downUntil) {
