@@ -154,20 +154,8 @@ type proxy struct {
 	recent atomic.Pointer[driver.Connector]
 	// isCutOff reports that the newest session has found no node.
 	isCutOff atomic.Bool
-	// leader is the id of the leader that the newest request has seen, or 0.
-	leader atomic.Uint64
-	bound  boundTokens
-}
-
-// noteLeader logs a failover if a session knows another leader than the session before it.
-func (p *proxy) noteLeader(conn *driver.Conn) {
-	leader := conn.Leader()
-	if leader == 0 || leader == p.leader.Load() || !conn.Connected() {
-		return
-	}
-	if previous := p.leader.Swap(leader); previous != 0 && previous != leader {
-		p.options.Logger.Info("the cluster has a new leader", "leader", leader, "previous", previous)
-	}
+	leaders  leaderLog
+	bound    boundTokens
 }
 
 // Address is empty, because a proxy has no name.
@@ -209,7 +197,7 @@ func (p *proxy) open(ctx context.Context, connector *driver.Connector) (*driver.
 	switch {
 	case err == nil:
 		p.recent.Store(connector)
-		p.noteLeader(conn)
+		p.leaders.note(conn, p.options.Logger)
 		if p.isCutOff.Swap(false) {
 			p.options.Logger.Info("the proxy reaches the cluster again")
 		}

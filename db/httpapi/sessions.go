@@ -216,7 +216,7 @@ func (s *sessions) acquire(ctx context.Context, key clientKey, token identity.Us
 	return conn, func(reuse bool) {
 		once.Do(func() {
 			if s.proxy != nil {
-				s.proxy.noteLeader(conn)
+				s.proxy.leaders.note(conn, s.proxy.options.Logger)
 			}
 			if !reuse || !reset(conn) {
 				conn.Close()
