@@ -43,10 +43,7 @@ func (c *Conn) mayControl(statement string) bool {
 // the statements around them, so that an atomic request is undone as a whole. It returns nil if the request needs no
 // division.
 func (c *Conn) divide(r Request) (parts []Request, _ error) {
-	nesting := c.tx.Savepoints()
-	if !c.ownsSavepoints() {
-		nesting.Add("BEGIN")
-	}
+	nesting := c.TxInfo().Nesting
 	isBoundary := func(statement string) bool {
 		wasOpen, isControl := nesting.Open(), sqltext.ParseControl(statement) != sqltext.NoControl
 		if isControl && r.Statements != nil { // the node refuses it

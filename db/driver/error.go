@@ -78,6 +78,21 @@ var retries = map[sqlpb.Retry]Retry{
 	sqlpb.Retry_RETRY_NEVER: RetryNever, sqlpb.Retry_RETRY_SAME: RetrySame, sqlpb.Retry_RETRY_TRANSACTION: RetryTransaction,
 }
 
+// Rollback is the reason of an [ErrConflict]. Nodes before 0.8.0 give none.
+type Rollback string
+
+const (
+	// RollbackConflict means that another writer has changed a result of the transaction.
+	RollbackConflict Rollback = "conflict"
+	// RollbackPreempted means that the cluster has ended the transaction, for example because others have waited for it.
+	RollbackPreempted Rollback = "preempted"
+)
+
+var rollbacks = map[sqlpb.RollbackReason]Rollback{
+	sqlpb.RollbackReason_ROLLBACK_REASON_CONFLICT:  RollbackConflict,
+	sqlpb.RollbackReason_ROLLBACK_REASON_PREEMPTED: RollbackPreempted,
+}
+
 // Error is a failure that the cluster reported. If no node can answer, the driver creates it, with ClassOutcomeUnknown
 // or ClassCancelled.
 type Error struct {
@@ -91,6 +106,8 @@ type Error struct {
 	Statement    int    // its index in Request.Statements
 	// Applied is set if the class is ClassExecuted.
 	Applied bool
+	// Rollback is empty unless the error matches ErrConflict.
+	Rollback Rollback
 
 	// reason is the class of the failure that has lost the rows, for ClassExecuted.
 	reason Class
@@ -194,7 +211,8 @@ func wireError(e *sqlpb.Error) *Error {
 	// A newer server may send values that this driver does not know.
 	class, retry := cmp.Or(classes[e.Class], ClassProtocol), cmp.Or(retries[e.Retry], RetryNever)
 	converted := &Error{Code: int(e.Code), ExtendedCode: int(e.ExtendedCode), Message: e.Message, Offset: int(e.Offset),
-		Class: class, Retry: retry, SQL: e.Sql, Statement: int(e.Statement), index: e.Index, term: e.Term}
+		Class: class, Retry: retry, SQL: e.Sql, Statement: int(e.Statement), index: e.Index, term: e.Term,
+		Rollback: rollbacks[e.Rollback]}
 	if e.Applied {
 		converted.markExecuted()
 	}

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -44,6 +45,27 @@ func (c *Conn) Transaction() TxState {
 		return TxFailed
 	}
 	return TxOpen
+}
+
+// TxInfo describes the transaction of a Conn. It is zero if there is none.
+type TxInfo struct {
+	// Nesting tells which statements would end the transaction.
+	Nesting sqltext.Nesting
+	// ReadOnly reports that the transaction cannot write, and HoldsLock that other writers may be waiting for it.
+	ReadOnly, HoldsLock bool
+}
+
+// TxInfo describes the transaction, for programs that execute the statements of others.
+func (c *Conn) TxInfo() (info TxInfo) {
+	if !c.tx.Exists() {
+		return info
+	}
+	if info.Nesting = *c.tx.Savepoints(); !info.Nesting.Open() {
+		info.Nesting.Add("BEGIN")
+	}
+	o := c.tx.Options()
+	info.ReadOnly, info.HoldsLock = o.ReadOnly && !o.Lazy, c.Transaction() == TxOpen && !o.ReadOnly && !c.tx.IsBlank()
+	return info
 }
 
 // updateTransaction stores the state of the transaction that an answer reports. Answers to Control do not report it.

@@ -16,6 +16,14 @@ type openSavepoint struct {
 // Open reports whether a transaction is open.
 func (n *Nesting) Open() bool { return n.begun || n.top != nil }
 
+// Outermost returns the folded name of the savepoint that has begun the transaction, if one has.
+func (n *Nesting) Outermost() (name string, ok bool) {
+	for s := n.top; s != nil; s = s.below {
+		name = s.name
+	}
+	return name, n.top != nil
+}
+
 // Commits reports whether a statement would commit the transaction: it is COMMIT, or the RELEASE of the savepoint that began it.
 func (n *Nesting) Commits(statement string) bool {
 	if !n.Open() {

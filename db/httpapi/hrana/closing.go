@@ -1,7 +1,8 @@
 package hrana
 
 import (
-	"github.com/rsqld/rsqld/db/driver"
+	"iter"
+
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
@@ -13,6 +14,8 @@ import (
 type closing struct {
 	// abandons reports that the pipeline does not end a transaction that an earlier one has begun, and that may write.
 	abandons bool
+	// dropsWrites reports that the pipeline writes in a transaction that its SAVEPOINT begins, and does not end it.
+	dropsWrites bool
 	// last is the last request that executes statements, or nil if the stream stays open.
 	last *request
 	// report is the request before "close", or nil. Clients take its state for that of their next request.
@@ -37,11 +40,13 @@ func closingOf(s *stream, o outline) (c closing) {
 	}
 	c.commits = (s.inTransaction() || s.lost != nil) &&
 		len(o) == 3 && o[0].Type == "batch" && o[1].Type == "get_autocommit" && o.onlyCommits()
-	if s.conn.Transaction() == driver.TxNone || s.readOnly {
+	tx := s.conn.TxInfo()
+	c.dropsWrites = leavesSavepoint(tx.Nesting, o.statementsWith(s.sql))
+	if !tx.Nesting.Open() || tx.ReadOnly {
 		return c
 	}
 	for statement := range o.statementsWith(s.sql) {
-		if sqltext.ParseControl(statement) == sqltext.Rollback || s.nesting.Commits(statement) {
+		if sqltext.ParseControl(statement) == sqltext.Rollback || tx.Nesting.Commits(statement) {
 			return c
 		}
 	}
@@ -49,13 +54,35 @@ func closingOf(s *stream, o outline) (c closing) {
 	return c
 }
 
+// leavesSavepoint reports whether statements leave writes in a transaction that SAVEPOINT has begun. The client for Rust
+// does not know that it begins one. It keeps its stream after BEGIN, so a client that closes one then wants a rollback.
+func leavesSavepoint(nesting sqltext.Nesting, statements iter.Seq[string]) (hasWrites bool) {
+	var empty sqltext.Nesting // as it was before the first write
+	for statement := range statements {
+		wasOpen := nesting.Open()
+		nesting.Add(statement)
+		savepoint, _, _ := sqltext.ParseSavepoint(statement)
+		if !wasOpen || savepoint.Verb == sqltext.RollbackTo && nesting == empty {
+			empty, hasWrites = nesting, false
+		} else if !sqltext.IsSelect(statement) {
+			hasWrites = true
+		}
+	}
+	_, isSavepoint := nesting.Outermost()
+	return hasWrites && isSavepoint
+}
+
 // checkClosing returns the error of a step whose success would make the client continue a transaction that has ended.
 func (r *run) checkClosing(i int) *failure {
 	switch {
-	case r.abandons:
+	case r.closing.abandons:
 		return &failure{Code: codeInput, Message: "the client closes its stream with this statement, so the " +
 			"transaction is rolled back: prepare the statements of a transaction after its BEGIN, and turn off a " +
 			"cache of statements (in TypeORM with statementCacheSize: 0)"}
+	case r.closing.dropsWrites && r.mayBegin() && sqltext.First(r.steps[i].sql).Is("savepoint"):
+		r.stream.tx.unbegun = &failure{Code: codeInput, Message: "the client closes its stream before the RELEASE of " +
+			"this savepoint, so its writes would be rolled back: send BEGIN first, or the RELEASE in the same request"}
+		return r.stream.tx.unbegun
 	case r.final && i == len(r.steps)-1 && r.mayBegin() && beginsTransaction(r.steps[i].sql):
 		return &failure{Code: codeInput, Message: "the client closes its stream with this statement, so the " +
 			"transaction would end at once, and its statements would commit singly: use transaction() or batch()"}

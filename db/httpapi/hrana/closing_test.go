@@ -24,6 +24,9 @@ func TestClosedTransaction(t *testing.T) {
 			{"select 1", "begin", 1, 0},
 			{"select 1", "savepoint s", 1, 0},
 			{"begin", insert + ";commit;begin immediate", 1, 1},
+			{"select 1", "savepoint s;" + insert, 2, 0},
+			{"select 1", "savepoint s;" + insert + ";rollback to s", 0, 0},
+			{"select 1", "savepoint s;" + insert + ";release s", 0, 1},
 			{"begin", insert + ";commit", 0, 1},
 			{"begin", insert + ";rollback", 0, 0},
 			{"savepoint s", insert + ";release s", 0, 1},
@@ -71,5 +74,28 @@ func TestRollbackAfterClosingCommit(t *testing.T) {
 			a.expect(t, http.StatusOK, `"results":[{"type":"ok"`)
 			s.expectRows(t, 1, 0)
 		}
+	})
+}
+
+// A client that sends its statements together with BEGIN takes them for a transaction, even if the lock is busy.
+func TestBusyBegin(t *testing.T) {
+	withServers(t, 1, func(t *testing.T, s *servers) {
+		s.pipeline(t, 1, executeBody("create table t(a)"))
+		token, waiter := tokenOf(t, s.pipeline(t, 1, beginBody)), make(chan answer, 1)
+		go func() {
+			a, err := s.try(t.Context(), 1, "/v2/pipeline", executeBody("begin immediate", "insert into t values(2)", "rollback"))
+			if err != nil {
+				t.Error(err)
+			}
+			waiter <- a
+		}()
+		for range 12 { // longer than the busy timeout
+			time.Sleep(time.Second)
+			read := fmt.Sprintf(`{"baton":%q,"requests":[`+requestForms["execute"]+`]}`, token, "select 1")
+			token = tokenOf(t, s.pipeline(t, 1, read))
+		}
+		s.pipeline(t, 1, continued(token, "rollback"))
+		(<-waiter).expect(t, http.StatusOK, "SQLITE_BUSY")
+		s.expectRows(t, 1, 0)
 	})
 }

@@ -45,7 +45,7 @@ func TestUnconfirmedRollback(t *testing.T) {
 	})
 }
 
-// After a conflict at COMMIT, the transaction is open for the client, as on a file, until it rolls back or begins again.
+// After a conflict at COMMIT, the transaction is open for the client, as on a file, until a write has failed.
 func TestRequestsAfterFailedCommit(t *testing.T) {
 	withServers(t, 2, func(t *testing.T, s *servers) {
 		const ok, conflict = `"results":[{"type":"ok"`, `"extended_code":"SQLITE_BUSY_SNAPSHOT"`
@@ -67,7 +67,7 @@ func TestRequestsAfterFailedCommit(t *testing.T) {
 		}
 		s.alone(t, 1, "create table t(a)")
 		token := send(failCommit(), "insert into t values(1)", "must roll back")
-		token = send(send(token, "commit", "must roll back"), "rollback", ok)
+		token = send(send(token, "commit", wasLost), "rollback", ok)
 		send(token, "rollback", "no transaction is active")
 		s.expectRows(t, 1, 1)
 		send(send(send(failCommit(), "begin concurrent", ok), "insert into t values(1)", ok), "commit", ok)

@@ -42,8 +42,8 @@
 // The retry of a COMMIT gets OUTCOME_UNKNOWN if its request contains further statements, or commits by RELEASE. After a
 // successful retry, the stream continues with its pragmas.
 //
-// A lost transaction ends with ROLLBACK, with the failure of its COMMIT or its last RELEASE, or with a BEGIN after the
-// first error. Its stream keeps the pragmas, but neither stored SQL nor values such as last_insert_rowid().
+// The table in state.go says how a client leaves a transaction that has ended without it. The stream of a lost one keeps
+// the pragmas, but neither stored SQL nor values such as last_insert_rowid().
 //
 // If a client abandons a cursor that still has a write to execute, the stream ends. If only reads remain, the
 // transaction continues. The next request waits for the running statement, and gets STREAM_BUSY after 5 s.

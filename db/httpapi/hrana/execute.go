@@ -30,13 +30,12 @@ type run struct {
 	outcomes []outcome // of each step
 	// readOnly refuses the steps that write, if they are executed singly.
 	readOnly bool
-	// abandons is closing.abandons. final reports that the stream is closed after the last step.
-	abandons, final bool
+	closing  closing
+	// final reports that the stream is closed after the last step.
+	final bool
 	// undone refuses the steps up to a ROLLBACK, after an atomic request or a COMMIT has failed. It protects the rest
 	// of this batch, also if the stream has no transaction any more.
 	undone bool
-	// inherited reports that undone was set by an earlier batch of the stream.
-	inherited bool
 	// failed is the newest error of a step.
 	failed *failure
 	// singly is the last step of a transaction that is executed step by step, because its atomic request has failed.
@@ -55,7 +54,6 @@ type runStep struct {
 // execute executes the steps. It returns an error if out does, and if ctx ends.
 func (r *run) execute(ctx context.Context) error {
 	r.outcomes, r.singly = make([]outcome, len(r.steps)), -1
-	r.undone, r.inherited = r.stream.undone, r.stream.undone
 	for i := 0; i < len(r.steps); i++ {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -64,23 +62,20 @@ func (r *run) execute(ctx context.Context) error {
 		if s.condition != nil && !s.condition.holds(r.outcomes, !r.stream.inTransaction()) {
 			continue
 		}
-		answered, err := r.answerLost(ctx, i)
+		answered, err := r.answerEnded(ctx, i)
 		if err != nil {
 			return err
 		}
 		if answered {
 			continue
 		}
-		if r.inherited && sqltext.First(s.sql).Is("begin") {
-			r.endUndone() // the client has seen the error, and repeats the transaction without a ROLLBACK
-		}
 		if i > r.singly && r.mayBegin() {
 			if commit, ok := r.transactionAt(i); ok {
-				ended, err := r.atomic(ctx, i, commit)
+				hasEnded, err := r.atomic(ctx, i, commit)
 				if err != nil {
 					return err
 				}
-				if ended {
+				if hasEnded {
 					i = commit
 					continue
 				}
@@ -100,11 +95,10 @@ func (r *run) mayBegin() bool { return !r.undone && !r.stream.inTransaction() }
 // setUndone records that the failure of a step has ended the transaction. If its outcome is unknown, no later request may
 // report that it was rolled back.
 func (r *run) setUndone(f *failure) {
-	r.undone, r.stream.undone = true, f.Code != codeUnknown && !r.stream.interactive
+	if r.undone = true; f.Code != codeUnknown && !r.stream.interactive {
+		r.stream.tx.phase = aborted
+	}
 }
-
-// endUndone ends the transaction for the client too.
-func (r *run) endUndone() { r.undone, r.inherited, r.stream.undone = false, false, false }
 
 // single executes one step.
 func (r *run) single(ctx context.Context, i int) error {
@@ -118,17 +112,10 @@ func (r *run) single(ctx context.Context, i int) error {
 	if s.failure != nil {
 		return r.fail(i, s.failure)
 	}
-	if lone := r.stream.lone; r.undone && (lone == nil || !lone.done) { // a repeated COMMIT has the result of the first
-		if sqltext.ParseControl(s.sql) != sqltext.Rollback {
-			return r.fail(i, &failure{Message: "an earlier step has ended the transaction with an error; must roll back", Code: "SQLITE_ABORT", Extended: "SQLITE_ABORT_ROLLBACK"})
-		}
-		r.endUndone()
-		return r.empty(i, i+1)
-	}
 	if r.stream.conn.Transaction() == driver.TxNone {
-		r.stream.prepareTransaction(s.sql)
+		r.stream.journal.number = 0 // the statement may begin a transaction
 	}
-	if r.key != "" && !r.stream.resumed && r.stream.nesting.Commits(s.sql) { // a repeated request would commit again
+	if r.key != "" && !r.stream.resumed && r.stream.commits(s.sql) { // a repeated request would commit again
 		return r.fail(i, &failure{Code: codeInput, Message: "with an Idempotency-Key, a transaction that ends in the same request must be " +
 			"one batch of BEGIN, statements that each depend on the success of the one before, and COMMIT"})
 	}
@@ -148,8 +135,9 @@ func (r *run) statement(ctx context.Context, i int) error {
 	if err := r.stream.checkLosses(ctx, s); err != nil {
 		return r.refuse(i, err)
 	}
+	defer r.noteTransaction(i, r.stream.conn.Transaction())
 	results, err := r.stream.conn.Execute(ctx, request)
-	r.stream.noteLock(s.sql, err)
+	r.stream.holdsLock.Store(r.stream.conn.TxInfo().HoldsLock)
 	if driver.IsOutage(err) && r.stream.setUpAlone(s.sql) {
 		return r.empty(i, i+1)
 	}
@@ -161,7 +149,6 @@ func (r *run) statement(ctx context.Context, i int) error {
 	}
 	succeeded := r.outcomes[i] == stepSucceeded
 	if succeeded {
-		r.stream.nesting.Add(request.SQL)
 		r.stream.notePragmas(s.sql)
 	}
 	if err := results.Close(); err != nil && succeeded {
@@ -170,11 +157,18 @@ func (r *run) statement(ctx context.Context, i int) error {
 	return nil
 }
 
+// noteTransaction follows a step whose error may have ended the transaction.
+func (r *run) noteTransaction(i int, before driver.TxState) {
+	if before != driver.TxNone && r.outcomes[i] == stepFailed && r.failed.Code != codeUnknown && r.mayBegin() {
+		r.stream.tx.phase = dropped
+	}
+}
+
 // refuse sends the error of a statement that has no results.
 func (r *run) refuse(i int, err error) error {
-	failed, begins := failureOf(err), sqltext.First(r.steps[i].sql).Is("begin", "savepoint")
-	if begins && driver.IsOutage(err) && r.mayBegin() {
-		r.stream.unbegun = failed
+	failed := failureOf(err)
+	if beginsTransaction(r.steps[i].sql) && (driver.IsOutage(err) || errors.Is(err, driver.ErrBusy)) && r.mayBegin() {
+		r.stream.tx.unbegun = failed
 	}
 	return r.fail(i, failed)
 }
@@ -186,10 +180,10 @@ func (r *run) commit(ctx context.Context, i int) error {
 	if err := r.stream.commitOnce(ctx); err != nil {
 		// In SQLite, a transaction stays open after its COMMIT has failed. Here it may have been rolled back.
 		failed := failureOf(err)
-		switch ended := begun && conn.Transaction() == driver.TxNone; {
-		case r.stream.lost != nil && failed.Code != codeUnknown, ended && r.stream.resumed && failed.isLoss():
-			r.stream.loss = lossEnded
-		case ended:
+		switch hasEnded := begun && conn.Transaction() == driver.TxNone; {
+		case r.stream.lost != nil && failed.Code != codeUnknown, hasEnded && r.stream.resumed && isLoss(err):
+			r.stream.tx.phase = ended
+		case hasEnded:
 			r.setUndone(failed)
 		}
 		return r.fail(i, failed)

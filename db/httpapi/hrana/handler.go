@@ -141,7 +141,7 @@ func (h *handler) streamOf(w http.ResponseWriter, r *http.Request, body content,
 	if failed != nil {
 		return nil, failed
 	}
-	loss, state, hasState := cutState(*token)
+	phase, state, hasState := cutState(*token)
 	if *token == "" || hasState {
 		if failed = h.streams.admit(h.User(r), body.outline()); failed == nil {
 			// Only the first statement of a session can move to a new database with the same name.
@@ -156,10 +156,9 @@ func (h *handler) streamOf(w http.ResponseWriter, r *http.Request, body content,
 	if s == nil {
 		return nil, failed
 	}
-	s.expanded, s.level, s.unbegun = expanded, level, nil
+	s.expanded, s.level, s.tx = expanded, level, s.tx.afterRequest()
 	if hasState {
-		s.continued, s.loss = true, loss
-		if failed = restore(s.conn, state); failed != nil {
+		if failed = s.restore(phase, state); failed != nil {
 			h.streams.end(s)
 			return nil, failed
 		}
@@ -225,7 +224,7 @@ func (h *handler) resume(
 			return nil, failed
 		}
 		if s, failed = h.reopen(r, b.traits); failed == nil {
-			s.loss, s.lostSavepoint = lossUnreported, b.savepoint
+			s.tx = txState{phase: lost, release: b.savepoint}
 		}
 		return s, failed
 	case failed.spent:

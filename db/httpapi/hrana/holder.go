@@ -2,13 +2,9 @@ package hrana
 
 import (
 	"bufio"
-	"errors"
 	"io"
 	"net/http"
 	"regexp"
-
-	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // Writers that wait for the lock keep the memory of their requests. The server must therefore recognize a request of
@@ -43,17 +39,4 @@ func (l *streams) holdsLock(token string) bool {
 	defer l.mu.Unlock()
 	s := l.open[b.stream]
 	return signed && s != nil && s.holdsLock.Load()
-}
-
-// noteLock follows each statement. After a plain BEGIN the transaction has no lock yet, so its next request may be one
-// of those that wait.
-func (s *stream) noteLock(sql string, err error) {
-	if s.conn.Transaction() != driver.TxOpen || s.readOnly {
-		s.holdsLock.Store(false)
-		return
-	}
-	control := sqltext.ParseControl(sql)
-	if control != sqltext.Begin && control != sqltext.BeginConcurrent && !errors.Is(err, driver.ErrBusy) {
-		s.holdsLock.Store(true)
-	}
 }

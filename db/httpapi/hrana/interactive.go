@@ -85,9 +85,9 @@ func (b *sessionBody) execute(c *cursor) error {
 	s := c.stream
 	steps := s.steps(&batch{Steps: []step{{Stmt: b.Stmt}}})
 	sql := steps[0].sql
-	c.readsFrom, s.knowsLoss = 1, b.Lost
+	c.readsFrom = 1
 	if b.Lost {
-		s.loss = lossUnreported // only ROLLBACK and COMMIT end it
+		s.tx.phase = declared
 	} else if sqltext.IsSelect(sql) || b.ReadOnly && sqltext.First(sql).Is("with") {
 		if err := announceRead(c); err != nil {
 			return err
@@ -99,10 +99,10 @@ func (b *sessionBody) execute(c *cursor) error {
 		return err
 	}
 	transaction := s.conn.Transaction()
-	if s.loss.pending() {
+	if s.tx.isLost() {
 		transaction = driver.TxFailed
 	}
-	s.loss = noLoss // the client keeps it
+	s.tx = txState{} // the client keeps it
 	reportSession(c, transaction)
 	return nil
 }

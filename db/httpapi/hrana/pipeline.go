@@ -56,7 +56,7 @@ func (h *handler) servePipeline(w http.ResponseWriter, r *http.Request) {
 	setIndex(w.Header(), s.conn.Index())
 	token, keeps, lost := "", false, func() {}
 	if p.closing.failed {
-		s.loss = lossReported // the client still takes the transaction for open
+		s.tx = txState{phase: aborted, isToldOpen: true} // the client has read no later state
 		token = s.stateToken()
 	} else if !body.outline().closes() {
 		token, keeps = h.streams.next(s, true)
@@ -150,6 +150,7 @@ func (p *pipeline) serve(ctx context.Context, i int, q *request) (err error) {
 		if q == p.closing.report {
 			autocommit = !p.closing.failed
 		}
+		p.stream.tx.isToldOpen = !autocommit
 		p.response = fmt.Appendf(p.response, `,"is_autocommit":%t`, autocommit)
 	}
 	p.response = append(p.response, "}}"...)
@@ -162,7 +163,7 @@ func (p *pipeline) serve(ctx context.Context, i int, q *request) (err error) {
 
 // run executes steps with the output out.
 func (p *pipeline) run(ctx context.Context, i int, steps []runStep, out output) error {
-	r := &run{stream: p.stream, out: out, steps: steps, abandons: p.closing.abandons, final: p.final}
+	r := &run{stream: p.stream, out: out, steps: steps, closing: p.closing, final: p.final}
 	if p.key != "" {
 		r.key = fmt.Sprintf("%s/%d", p.key, i)
 	}
@@ -225,10 +226,9 @@ func (p *pipeline) describe(ctx context.Context, t text) *failure {
 	}
 	_, _, isSavepoint := sqltext.ParseSavepoint(sql)
 	switch control := sqltext.ParseControl(sql); {
-	case isSavepoint && p.stream.awaitsRelease():
-	case control == sqltext.Rollback, control.Begins(): // they end a lost transaction, also without a quorum
-	case p.stream.loss.pending():
-		p.stream.loss = lossReported
+	case isSavepoint && p.stream.tx.awaitsRelease():
+	case control != sqltext.NoControl: // they end a lost transaction, also without a quorum
+	case p.stream.tx.step(kindRead) == deny:
 		return p.stream.lossFailure()
 	default:
 		if err := p.stream.catchUp(ctx); err != nil {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/httpapi/internal/stateless"
-	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // Limits of streams.
@@ -40,9 +39,6 @@ type stream struct {
 	all    *storedSizes // of all streams
 	// expanded belongs to the current HTTP request.
 	expanded *expansion
-	// unbegun is the outage that has kept a transaction of the current HTTP request from beginning, or nil. The rest of
-	// the request fails with it, because its writes would commit one by one when the cluster is back.
-	unbegun *failure
 	// continued is set if the session has begun with the state in a token.
 	continued bool
 	// interactive is set for a stream of /v1/session. Its client keeps the values of the session.
@@ -52,26 +48,13 @@ type stream struct {
 	losses  *stateless.Losses // of all streams
 	// suspected is set by suspectPragmas.
 	suspected bool
-	// undone is set after an atomic request or a COMMIT has certainly failed. For the client, the transaction is open
-	// until it sends ROLLBACK.
-	undone bool
 	// resumed is set if the request contained a stream token.
 	resumed bool
-	// nesting follows the open transaction.
-	nesting sqltext.Nesting
-	// begun reports that BEGIN has begun the open transaction, and readOnly that it cannot write.
-	begun, readOnly bool
-	// holdsLock reports that other writers may wait for the open transaction. Other requests read it too.
+	tx      txState
+	// holdsLock publishes driver.TxInfo.HoldsLock, because other requests must not use conn.
 	holdsLock atomic.Bool
-	// savepoint is the name of the savepoint that has begun the open transaction, if one has.
-	savepoint string
-	loss      loss
-	// lostSavepoint is the savepoint whose release ends the lost transaction, or zero.
-	lostSavepoint savepointHash
 	// journal describes the open transaction in a proxy.
 	journal journal
-	// knowsLoss reports that the client itself has told of the loss.
-	knowsLoss bool
 	// level is that of the request.
 	level driver.Level
 	// lost is the commit of another stream whose result a repeated request needs, or nil.
@@ -104,8 +87,11 @@ type loneCommit struct {
 
 // hasState reports whether the next request of the client depends on this one.
 func (s *stream) hasState() bool {
-	return s.conn.Transaction() != driver.TxNone || len(s.sql) > 0 || s.undone || s.awaitsRelease()
+	return s.conn.Transaction() != driver.TxNone || len(s.sql) > 0 || s.tx.awaitsRelease()
 }
+
+// commits reports whether a statement would commit the open transaction.
+func (s *stream) commits(sql string) bool { return new(s.conn.TxInfo().Nesting).Commits(sql) }
 
 // close rolls back the transaction and returns the session. A session whose commit was in a token is not used again,
 // because the cluster keeps only the result of its last write.
@@ -134,6 +120,9 @@ func (s *stream) commitOnce(ctx context.Context) error {
 // resolveCommit asks the cluster for the result of the commit of a stream that is gone.
 func (s *stream) resolveCommit(ctx context.Context) error {
 	hasSucceeded := s.lone != nil && s.lone.err == nil
+	if s.lone != nil && errors.Is(s.lone.err, driver.ErrConflict) {
+		return s.lone.err
+	}
 	if !isResolvable(*s.lost) {
 		if hasSucceeded {
 			return nil
@@ -154,14 +143,6 @@ func (s *stream) resolveCommit(ctx context.Context) error {
 		failed.Message = "the transaction was not committed, or has written nothing: repeat the transaction"
 	}
 	return err
-}
-
-// prepareTransaction precedes each statement outside of a transaction, because it may begin one.
-func (s *stream) prepareTransaction(sql string) {
-	savepoint, _, _ := sqltext.ParseSavepoint(sql)
-	s.nesting, s.savepoint, s.journal.number = sqltext.Nesting{}, savepoint.Name, 0
-	s.begun, s.readOnly = sqltext.First(sql).Is("begin"), isReadOnlyBegin(sql)
-	s.holdsLock.Store(false)
 }
 
 func (s *stream) store(id int32, sql string) *failure {

@@ -7,7 +7,10 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"strings"
+
+	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/rsqld/rsqld/db/driver"
 )
@@ -41,10 +44,12 @@ func (b streamToken) inTransaction() bool { return b.commit.Seq != 0 }
 // Any node accepts it at any time, and no session waits for the next request. Some clients never close such streams.
 const statePrefix = "state."
 
-// statePrefixes contains the prefix of such a token for each state of a lost transaction.
-var statePrefixes = [...]string{
-	noLoss: statePrefix, lossUnreported: "lost.", lossReported: "failed.", lossEnded: "ended.",
-}
+// statePrefixes contains the prefix of such a token for each phase that all nodes know.
+var statePrefixes = map[phase]string{agreed: statePrefix, lost: "lost.", reported: "failed.", ended: "ended."}
+
+// A node before 0.8.0 would end the stream if it met another prefix. The phase aborted therefore has that of reported,
+// in which such a node commits no write. It differs in padding of the log index, with which the state begins.
+const abortedPadding, toldOpenPadding = 1, 2 // bytes
 
 const (
 	tokenContent = 56 // without the id of a database
@@ -56,27 +61,49 @@ const (
 )
 
 func (s *stream) stateToken() string {
-	return statePrefixes[s.loss] + base64.RawURLEncoding.EncodeToString(s.conn.State())
+	tx, state := s.tx.afterRequest(), s.conn.State()
+	if tx.phase == aborted {
+		tx.phase, state = reported, padIndex(state)
+		if tx.isToldOpen {
+			state = padIndex(state)
+		}
+	}
+	return statePrefixes[tx.phase] + base64.RawURLEncoding.EncodeToString(state)
+}
+
+// padIndex lengthens the varint at the beginning of a state by one byte, without changing its value.
+func padIndex(state []byte) []byte {
+	_, size := binary.Uvarint(state)
+	if size == binary.MaxVarintLen64 { // only a client can have invented such an index
+		return state
+	}
+	state[size-1] |= 0x80
+	return slices.Insert(state, size, 0)
 }
 
 // cutState splits a token that contains the state of a session. ok is false for other tokens.
-func cutState(token string) (l loss, state string, ok bool) {
-	for i, prefix := range statePrefixes {
+func cutState(token string) (_ phase, state string, ok bool) {
+	for phase, prefix := range statePrefixes {
 		if state, ok := strings.CutPrefix(token, prefix); ok {
-			return loss(i), state, true
+			return phase, state, true
 		}
 	}
-	return noLoss, "", false
+	return agreed, "", false
 }
 
-// restore gives a session the state in a stream token, without its prefix.
-func restore(conn *driver.Conn, text string) *refusal {
+// restore gives a stream the state that cutState has returned.
+func (s *stream) restore(p phase, text string) *refusal {
 	state, err := base64.RawURLEncoding.DecodeString(text)
 	if err == nil {
-		err = conn.SetState(state)
+		err = s.conn.SetState(state)
 	}
 	if err != nil {
 		return invalid(fmt.Errorf("the stream token is invalid: %w", err))
+	}
+	s.continued, s.tx = true, txState{phase: p}
+	index, size := binary.Uvarint(state)
+	if padding := size - protowire.SizeVarint(index); padding >= abortedPadding {
+		s.tx = txState{phase: aborted, isToldOpen: padding == toldOpenPadding}
 	}
 	return nil
 }

@@ -30,7 +30,8 @@ func (t traits) when(holds bool) traits {
 
 // traitsOf returns the traits of a stream, which are zero outside of a transaction.
 func traitsOf(s *stream) traits {
-	if !s.inTransaction() {
+	nesting := s.conn.TxInfo().Nesting
+	if !nesting.Open() && !s.tx.afterRequest().seemsOpen() {
 		return 0
 	}
 	state := s.conn.State()
@@ -39,7 +40,8 @@ func traitsOf(s *stream) traits {
 	if err := values.UnmarshalVT(state[indexSize:]); err != nil {
 		panic(err) // State has encoded it
 	}
-	return traitTransaction | traitBegun.when(s.begun) | traitValues.when(len(state) > indexSize) |
+	_, isSavepoint := nesting.Outermost()
+	return traitTransaction | traitBegun.when(nesting.Open() && !isSavepoint) | traitValues.when(len(state) > indexSize) |
 		traitForeignKeys.when(values.ForeignKeys) | traitLegacyAlterTable.when(values.LegacyAlterTable) |
 		traits(values.Switches)<<switchesShift
 }

@@ -6,4 +6,9 @@ package verify
 // member has the form Type.Member, and a dot is the package itself. A new release empties the list.
 type reason struct{ pkg, names, why string }
 
-var reasons = []reason{}
+var reasons = []reason{
+	{"db/sqltext", "Nesting.Outermost", "a stream token names the savepoint that ends its transaction"},
+	{"transport/wire/sqlpb", "Error.Rollback Error.GetRollback RollbackReason RollbackReason_name RollbackReason_value " +
+		"RollbackReason_ROLLBACK_REASON_UNSPECIFIED RollbackReason_ROLLBACK_REASON_CONFLICT " +
+		"RollbackReason_ROLLBACK_REASON_PREEMPTED", "a proxy must tell a conflict from a loss without the message"},
+}

@@ -11,12 +11,11 @@
 package sqlpb
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -184,6 +183,55 @@ func (Transaction) EnumDescriptor() ([]byte, []int) {
 	return file_transport_wire_sql_proto_rawDescGZIP(), []int{2}
 }
 
+type RollbackReason int32
+
+const (
+	RollbackReason_ROLLBACK_REASON_UNSPECIFIED RollbackReason = 0
+	RollbackReason_ROLLBACK_REASON_CONFLICT    RollbackReason = 1 // another writer has changed one of its results
+	RollbackReason_ROLLBACK_REASON_PREEMPTED   RollbackReason = 2 // the cluster has ended it, for example because others have waited for it
+)
+
+// Enum value maps for RollbackReason.
+var (
+	RollbackReason_name = map[int32]string{
+		0: "ROLLBACK_REASON_UNSPECIFIED",
+		1: "ROLLBACK_REASON_CONFLICT",
+		2: "ROLLBACK_REASON_PREEMPTED",
+	}
+	RollbackReason_value = map[string]int32{
+		"ROLLBACK_REASON_UNSPECIFIED": 0,
+		"ROLLBACK_REASON_CONFLICT":    1,
+		"ROLLBACK_REASON_PREEMPTED":   2,
+	}
+)
+
+func (x RollbackReason) Enum() *RollbackReason {
+	p := new(RollbackReason)
+	*p = x
+	return p
+}
+
+func (x RollbackReason) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (RollbackReason) Descriptor() protoreflect.EnumDescriptor {
+	return file_transport_wire_sql_proto_enumTypes[3].Descriptor()
+}
+
+func (RollbackReason) Type() protoreflect.EnumType {
+	return &file_transport_wire_sql_proto_enumTypes[3]
+}
+
+func (x RollbackReason) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use RollbackReason.Descriptor instead.
+func (RollbackReason) EnumDescriptor() ([]byte, []int) {
+	return file_transport_wire_sql_proto_rawDescGZIP(), []int{3}
+}
+
 type Class int32
 
 const (
@@ -253,11 +301,11 @@ func (x Class) String() string {
 }
 
 func (Class) Descriptor() protoreflect.EnumDescriptor {
-	return file_transport_wire_sql_proto_enumTypes[3].Descriptor()
+	return file_transport_wire_sql_proto_enumTypes[4].Descriptor()
 }
 
 func (Class) Type() protoreflect.EnumType {
-	return &file_transport_wire_sql_proto_enumTypes[3]
+	return &file_transport_wire_sql_proto_enumTypes[4]
 }
 
 func (x Class) Number() protoreflect.EnumNumber {
@@ -266,7 +314,7 @@ func (x Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Class.Descriptor instead.
 func (Class) EnumDescriptor() ([]byte, []int) {
-	return file_transport_wire_sql_proto_rawDescGZIP(), []int{3}
+	return file_transport_wire_sql_proto_rawDescGZIP(), []int{4}
 }
 
 type Retry int32
@@ -302,11 +350,11 @@ func (x Retry) String() string {
 }
 
 func (Retry) Descriptor() protoreflect.EnumDescriptor {
-	return file_transport_wire_sql_proto_enumTypes[4].Descriptor()
+	return file_transport_wire_sql_proto_enumTypes[5].Descriptor()
 }
 
 func (Retry) Type() protoreflect.EnumType {
-	return &file_transport_wire_sql_proto_enumTypes[4]
+	return &file_transport_wire_sql_proto_enumTypes[5]
 }
 
 func (x Retry) Number() protoreflect.EnumNumber {
@@ -315,7 +363,7 @@ func (x Retry) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Retry.Descriptor instead.
 func (Retry) EnumDescriptor() ([]byte, []int) {
-	return file_transport_wire_sql_proto_rawDescGZIP(), []int{4}
+	return file_transport_wire_sql_proto_rawDescGZIP(), []int{5}
 }
 
 type ClientFrame struct {
@@ -2164,6 +2212,7 @@ type Error struct {
 	Applied       bool                   `protobuf:"varint,13,opt,name=applied,proto3" json:"applied,omitempty"`                                       // the request was executed, and only rows of its answer are missing
 	Seen          uint64                 `protobuf:"varint,14,opt,name=seen,proto3" json:"seen,omitempty"`                                             // the error may show the entries up to this index, so later reads of the session must include them
 	Term          uint64                 `protobuf:"varint,15,opt,name=term,proto3" json:"term,omitempty"`                                             // this attempt was not executed, because this is the current term and only_term is another
+	Rollback      RollbackReason         `protobuf:"varint,16,opt,name=rollback,proto3,enum=rsqld.sql.v1.RollbackReason" json:"rollback,omitempty"`    // why a transaction was rolled back with CLASS_BUSY; nodes before 0.8.0 omit it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2301,6 +2350,13 @@ func (x *Error) GetTerm() uint64 {
 		return x.Term
 	}
 	return 0
+}
+
+func (x *Error) GetRollback() RollbackReason {
+	if x != nil {
+		return x.Rollback
+	}
+	return RollbackReason_ROLLBACK_REASON_UNSPECIFIED
 }
 
 // Moved reports a new leader, or a change of the members or of their readiness. It may arrive between any two frames.
@@ -2518,7 +2574,7 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x0esession_values\x18\b \x01(\v2\x1b.rsqld.sql.v1.SessionValuesR\rsessionValues\x12\x18\n" +
 	"\aadapted\x18\t \x01(\bR\aadapted\x12\x1b\n" +
 	"\tlock_term\x18\n" +
-	" \x01(\x04R\blockTerm\"\xe1\x03\n" +
+	" \x01(\x04R\blockTerm\"\x9b\x04\n" +
 	"\x05Error\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12)\n" +
 	"\x05class\x18\x02 \x01(\x0e2\x13.rsqld.sql.v1.ClassR\x05class\x12\x12\n" +
@@ -2535,7 +2591,8 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x0esession_values\x18\f \x01(\v2\x1b.rsqld.sql.v1.SessionValuesR\rsessionValues\x12\x18\n" +
 	"\aapplied\x18\r \x01(\bR\aapplied\x12\x12\n" +
 	"\x04seen\x18\x0e \x01(\x04R\x04seen\x12\x12\n" +
-	"\x04term\x18\x0f \x01(\x04R\x04term\"O\n" +
+	"\x04term\x18\x0f \x01(\x04R\x04term\x128\n" +
+	"\brollback\x18\x10 \x01(\x0e2\x1c.rsqld.sql.v1.RollbackReasonR\brollback\"O\n" +
 	"\x05Moved\x12\x16\n" +
 	"\x06leader\x18\x01 \x01(\x04R\x06leader\x12.\n" +
 	"\amembers\x18\x02 \x03(\v2\x14.rsqld.sql.v1.MemberR\amembers*l\n" +
@@ -2555,7 +2612,11 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\vTransaction\x12\x14\n" +
 	"\x10TRANSACTION_NONE\x10\x00\x12\x14\n" +
 	"\x10TRANSACTION_OPEN\x10\x01\x12\x16\n" +
-	"\x12TRANSACTION_FAILED\x10\x02*\xb6\x02\n" +
+	"\x12TRANSACTION_FAILED\x10\x02*n\n" +
+	"\x0eRollbackReason\x12\x1f\n" +
+	"\x1bROLLBACK_REASON_UNSPECIFIED\x10\x00\x12\x1c\n" +
+	"\x18ROLLBACK_REASON_CONFLICT\x10\x01\x12\x1d\n" +
+	"\x19ROLLBACK_REASON_PREEMPTED\x10\x02*\xb6\x02\n" +
 	"\x05Class\x12\x15\n" +
 	"\x11CLASS_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tCLASS_SQL\x10\x01\x12\x0e\n" +
@@ -2593,77 +2654,79 @@ func file_transport_wire_sql_proto_rawDescGZIP() []byte {
 	return file_transport_wire_sql_proto_rawDescData
 }
 
-var file_transport_wire_sql_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+var file_transport_wire_sql_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
 var file_transport_wire_sql_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_transport_wire_sql_proto_goTypes = []any{
 	(Level)(0),            // 0: rsqld.sql.v1.Level
 	(Role)(0),             // 1: rsqld.sql.v1.Role
 	(Transaction)(0),      // 2: rsqld.sql.v1.Transaction
-	(Class)(0),            // 3: rsqld.sql.v1.Class
-	(Retry)(0),            // 4: rsqld.sql.v1.Retry
-	(*ClientFrame)(nil),   // 5: rsqld.sql.v1.ClientFrame
-	(*ServerFrame)(nil),   // 6: rsqld.sql.v1.ServerFrame
-	(*Hello)(nil),         // 7: rsqld.sql.v1.Hello
-	(*Principal)(nil),     // 8: rsqld.sql.v1.Principal
-	(*Member)(nil),        // 9: rsqld.sql.v1.Member
-	(*Welcome)(nil),       // 10: rsqld.sql.v1.Welcome
-	(*Execute)(nil),       // 11: rsqld.sql.v1.Execute
-	(*Begin)(nil),         // 12: rsqld.sql.v1.Begin
-	(*Commit)(nil),        // 13: rsqld.sql.v1.Commit
-	(*Rollback)(nil),      // 14: rsqld.sql.v1.Rollback
-	(*Cancel)(nil),        // 15: rsqld.sql.v1.Cancel
-	(*Ping)(nil),          // 16: rsqld.sql.v1.Ping
-	(*Pong)(nil),          // 17: rsqld.sql.v1.Pong
-	(*Progress)(nil),      // 18: rsqld.sql.v1.Progress
-	(*Control)(nil),       // 19: rsqld.sql.v1.Control
-	(*Columns)(nil),       // 20: rsqld.sql.v1.Columns
-	(*Column)(nil),        // 21: rsqld.sql.v1.Column
-	(*Rows)(nil),          // 22: rsqld.sql.v1.Rows
-	(*Done)(nil),          // 23: rsqld.sql.v1.Done
-	(*Error)(nil),         // 24: rsqld.sql.v1.Error
-	(*Moved)(nil),         // 25: rsqld.sql.v1.Moved
-	(*Statement)(nil),     // 26: rsqld.sql.v1.Statement
-	(*SessionValues)(nil), // 27: rsqld.sql.v1.SessionValues
+	(RollbackReason)(0),   // 3: rsqld.sql.v1.RollbackReason
+	(Class)(0),            // 4: rsqld.sql.v1.Class
+	(Retry)(0),            // 5: rsqld.sql.v1.Retry
+	(*ClientFrame)(nil),   // 6: rsqld.sql.v1.ClientFrame
+	(*ServerFrame)(nil),   // 7: rsqld.sql.v1.ServerFrame
+	(*Hello)(nil),         // 8: rsqld.sql.v1.Hello
+	(*Principal)(nil),     // 9: rsqld.sql.v1.Principal
+	(*Member)(nil),        // 10: rsqld.sql.v1.Member
+	(*Welcome)(nil),       // 11: rsqld.sql.v1.Welcome
+	(*Execute)(nil),       // 12: rsqld.sql.v1.Execute
+	(*Begin)(nil),         // 13: rsqld.sql.v1.Begin
+	(*Commit)(nil),        // 14: rsqld.sql.v1.Commit
+	(*Rollback)(nil),      // 15: rsqld.sql.v1.Rollback
+	(*Cancel)(nil),        // 16: rsqld.sql.v1.Cancel
+	(*Ping)(nil),          // 17: rsqld.sql.v1.Ping
+	(*Pong)(nil),          // 18: rsqld.sql.v1.Pong
+	(*Progress)(nil),      // 19: rsqld.sql.v1.Progress
+	(*Control)(nil),       // 20: rsqld.sql.v1.Control
+	(*Columns)(nil),       // 21: rsqld.sql.v1.Columns
+	(*Column)(nil),        // 22: rsqld.sql.v1.Column
+	(*Rows)(nil),          // 23: rsqld.sql.v1.Rows
+	(*Done)(nil),          // 24: rsqld.sql.v1.Done
+	(*Error)(nil),         // 25: rsqld.sql.v1.Error
+	(*Moved)(nil),         // 26: rsqld.sql.v1.Moved
+	(*Statement)(nil),     // 27: rsqld.sql.v1.Statement
+	(*SessionValues)(nil), // 28: rsqld.sql.v1.SessionValues
 }
 var file_transport_wire_sql_proto_depIdxs = []int32{
-	7,  // 0: rsqld.sql.v1.ClientFrame.hello:type_name -> rsqld.sql.v1.Hello
-	11, // 1: rsqld.sql.v1.ClientFrame.execute:type_name -> rsqld.sql.v1.Execute
-	15, // 2: rsqld.sql.v1.ClientFrame.cancel:type_name -> rsqld.sql.v1.Cancel
-	16, // 3: rsqld.sql.v1.ClientFrame.ping:type_name -> rsqld.sql.v1.Ping
-	19, // 4: rsqld.sql.v1.ClientFrame.control:type_name -> rsqld.sql.v1.Control
-	12, // 5: rsqld.sql.v1.ClientFrame.begin:type_name -> rsqld.sql.v1.Begin
-	13, // 6: rsqld.sql.v1.ClientFrame.commit:type_name -> rsqld.sql.v1.Commit
-	14, // 7: rsqld.sql.v1.ClientFrame.rollback:type_name -> rsqld.sql.v1.Rollback
-	10, // 8: rsqld.sql.v1.ServerFrame.welcome:type_name -> rsqld.sql.v1.Welcome
-	20, // 9: rsqld.sql.v1.ServerFrame.columns:type_name -> rsqld.sql.v1.Columns
-	22, // 10: rsqld.sql.v1.ServerFrame.rows:type_name -> rsqld.sql.v1.Rows
-	23, // 11: rsqld.sql.v1.ServerFrame.done:type_name -> rsqld.sql.v1.Done
-	24, // 12: rsqld.sql.v1.ServerFrame.error:type_name -> rsqld.sql.v1.Error
-	25, // 13: rsqld.sql.v1.ServerFrame.moved:type_name -> rsqld.sql.v1.Moved
-	17, // 14: rsqld.sql.v1.ServerFrame.pong:type_name -> rsqld.sql.v1.Pong
-	18, // 15: rsqld.sql.v1.ServerFrame.progress:type_name -> rsqld.sql.v1.Progress
+	8,  // 0: rsqld.sql.v1.ClientFrame.hello:type_name -> rsqld.sql.v1.Hello
+	12, // 1: rsqld.sql.v1.ClientFrame.execute:type_name -> rsqld.sql.v1.Execute
+	16, // 2: rsqld.sql.v1.ClientFrame.cancel:type_name -> rsqld.sql.v1.Cancel
+	17, // 3: rsqld.sql.v1.ClientFrame.ping:type_name -> rsqld.sql.v1.Ping
+	20, // 4: rsqld.sql.v1.ClientFrame.control:type_name -> rsqld.sql.v1.Control
+	13, // 5: rsqld.sql.v1.ClientFrame.begin:type_name -> rsqld.sql.v1.Begin
+	14, // 6: rsqld.sql.v1.ClientFrame.commit:type_name -> rsqld.sql.v1.Commit
+	15, // 7: rsqld.sql.v1.ClientFrame.rollback:type_name -> rsqld.sql.v1.Rollback
+	11, // 8: rsqld.sql.v1.ServerFrame.welcome:type_name -> rsqld.sql.v1.Welcome
+	21, // 9: rsqld.sql.v1.ServerFrame.columns:type_name -> rsqld.sql.v1.Columns
+	23, // 10: rsqld.sql.v1.ServerFrame.rows:type_name -> rsqld.sql.v1.Rows
+	24, // 11: rsqld.sql.v1.ServerFrame.done:type_name -> rsqld.sql.v1.Done
+	25, // 12: rsqld.sql.v1.ServerFrame.error:type_name -> rsqld.sql.v1.Error
+	26, // 13: rsqld.sql.v1.ServerFrame.moved:type_name -> rsqld.sql.v1.Moved
+	18, // 14: rsqld.sql.v1.ServerFrame.pong:type_name -> rsqld.sql.v1.Pong
+	19, // 15: rsqld.sql.v1.ServerFrame.progress:type_name -> rsqld.sql.v1.Progress
 	0,  // 16: rsqld.sql.v1.Hello.level:type_name -> rsqld.sql.v1.Level
-	8,  // 17: rsqld.sql.v1.Hello.on_behalf:type_name -> rsqld.sql.v1.Principal
+	9,  // 17: rsqld.sql.v1.Hello.on_behalf:type_name -> rsqld.sql.v1.Principal
 	1,  // 18: rsqld.sql.v1.Principal.role:type_name -> rsqld.sql.v1.Role
-	9,  // 19: rsqld.sql.v1.Welcome.members:type_name -> rsqld.sql.v1.Member
-	26, // 20: rsqld.sql.v1.Execute.statements:type_name -> rsqld.sql.v1.Statement
+	10, // 19: rsqld.sql.v1.Welcome.members:type_name -> rsqld.sql.v1.Member
+	27, // 20: rsqld.sql.v1.Execute.statements:type_name -> rsqld.sql.v1.Statement
 	0,  // 21: rsqld.sql.v1.Execute.level:type_name -> rsqld.sql.v1.Level
-	27, // 22: rsqld.sql.v1.Execute.session_values:type_name -> rsqld.sql.v1.SessionValues
+	28, // 22: rsqld.sql.v1.Execute.session_values:type_name -> rsqld.sql.v1.SessionValues
 	0,  // 23: rsqld.sql.v1.Begin.level:type_name -> rsqld.sql.v1.Level
-	27, // 24: rsqld.sql.v1.Begin.session_values:type_name -> rsqld.sql.v1.SessionValues
-	21, // 25: rsqld.sql.v1.Columns.columns:type_name -> rsqld.sql.v1.Column
+	28, // 24: rsqld.sql.v1.Begin.session_values:type_name -> rsqld.sql.v1.SessionValues
+	22, // 25: rsqld.sql.v1.Columns.columns:type_name -> rsqld.sql.v1.Column
 	2,  // 26: rsqld.sql.v1.Done.transaction:type_name -> rsqld.sql.v1.Transaction
-	27, // 27: rsqld.sql.v1.Done.session_values:type_name -> rsqld.sql.v1.SessionValues
-	3,  // 28: rsqld.sql.v1.Error.class:type_name -> rsqld.sql.v1.Class
-	4,  // 29: rsqld.sql.v1.Error.retry:type_name -> rsqld.sql.v1.Retry
+	28, // 27: rsqld.sql.v1.Done.session_values:type_name -> rsqld.sql.v1.SessionValues
+	4,  // 28: rsqld.sql.v1.Error.class:type_name -> rsqld.sql.v1.Class
+	5,  // 29: rsqld.sql.v1.Error.retry:type_name -> rsqld.sql.v1.Retry
 	2,  // 30: rsqld.sql.v1.Error.transaction:type_name -> rsqld.sql.v1.Transaction
-	27, // 31: rsqld.sql.v1.Error.session_values:type_name -> rsqld.sql.v1.SessionValues
-	9,  // 32: rsqld.sql.v1.Moved.members:type_name -> rsqld.sql.v1.Member
-	33, // [33:33] is the sub-list for method output_type
-	33, // [33:33] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	28, // 31: rsqld.sql.v1.Error.session_values:type_name -> rsqld.sql.v1.SessionValues
+	3,  // 32: rsqld.sql.v1.Error.rollback:type_name -> rsqld.sql.v1.RollbackReason
+	10, // 33: rsqld.sql.v1.Moved.members:type_name -> rsqld.sql.v1.Member
+	34, // [34:34] is the sub-list for method output_type
+	34, // [34:34] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_transport_wire_sql_proto_init() }
@@ -2699,7 +2762,7 @@ func file_transport_wire_sql_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_transport_wire_sql_proto_rawDesc), len(file_transport_wire_sql_proto_rawDesc)),
-			NumEnums:      5,
+			NumEnums:      6,
 			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,

@@ -88,8 +88,9 @@ func Busy(why string) *Error {
 }
 
 // BusyTransaction returns an error for a transaction that was rolled back because of other sessions.
-func BusyTransaction(why string) *Error {
+func BusyTransaction(reason sqlpb.RollbackReason, why string) *Error {
 	e := Busy(why)
+	e.Rollback = reason
 	e.Retry, e.Extended, e.Unchanged = sqlpb.Retry_RETRY_TRANSACTION, codeBusySnapshot, false
 	return e
 }

@@ -33,6 +33,8 @@ type Error struct {
 	Seen raft.Index
 	// Term is the current term, if the request was refused because it was meant for another one.
 	Term raft.Term
+	// Rollback is set by BusyTransaction.
+	Rollback sqlpb.RollbackReason
 	// Unprepared reports that SQLite could not prepare the statement, so that nothing was proposed.
 	Unprepared bool
 	// Repeatable reports that the outcome is unknown and that the same write, with the same session and number, may be

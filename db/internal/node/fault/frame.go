@@ -17,7 +17,7 @@ func Frame(request uint64, e *Error) *sqlpb.ServerFrame {
 	return &sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Error{Error: &sqlpb.Error{
 		Id: request, Class: e.Class, Retry: e.Retry, Code: e.Code, ExtendedCode: e.Extended, Message: ValidText(e.Error(), maxErrorMessage),
 		Offset: e.offset(), Sql: ValidText(e.SQL, maxErrorSQL), Statement: e.Statement, Index: uint64(e.Index),
-		Applied: e.Applied, Seen: uint64(e.Seen), Term: uint64(e.Term),
+		Applied: e.Applied, Seen: uint64(e.Seen), Term: uint64(e.Term), Rollback: e.Rollback,
 	}}}
 }
 

@@ -321,7 +321,7 @@ func (c *relayCall) leaderError(ctx context.Context, e *sqlpb.Error) *fault.Erro
 	if c.forwarded && retry == sqlpb.Retry_RETRY_SAME {
 		retry = sqlpb.Retry_RETRY_NEVER // the client has received a part of the answer and must restart the request itself
 	}
-	return &fault.Error{Class: e.Class, Retry: retry, Code: e.Code, Extended: e.ExtendedCode,
+	return &fault.Error{Class: e.Class, Retry: retry, Code: e.Code, Extended: e.ExtendedCode, Rollback: e.Rollback,
 		Message: e.Message, Offset: e.Offset, SQL: e.Sql, Statement: e.Statement, Index: raft.Index(e.Index),
 		Applied: e.Applied, Seen: raft.Index(e.Seen)}
 }

@@ -16,7 +16,7 @@ import (
 func commitError(r *model.Result) *fault.Error {
 	e := fault.FromEntry(r)
 	if errors.Is(r.Err, model.ErrStepDiffers) {
-		e = fault.BusyTransaction(e.Message)
+		e = fault.BusyTransaction(sqlpb.RollbackReason_ROLLBACK_REASON_CONFLICT, e.Message)
 		e.Index = r.Index
 	}
 	return e.WholeTransaction()
@@ -31,10 +31,11 @@ func RolledBackError(err error) *fault.Error {
 		again.Class = sqlpb.Class_CLASS_NO_QUORUM
 	case errors.Is(err, fault.ErrClosing), errors.Is(err, model.ErrClosed):
 		again.Class = sqlpb.Class_CLASS_SHUTTING_DOWN
+	case errors.Is(err, txn.ErrConflict):
+		return fault.BusyTransaction(sqlpb.RollbackReason_ROLLBACK_REASON_CONFLICT, err.Error())
 	case errors.Is(err, errIdle), errors.Is(err, errLong), errors.Is(err, errRevocation), errors.Is(err, read.ErrPinTimeout),
-		errors.Is(err, errOverlap), errors.Is(err, errWaited),
-		errors.Is(err, txn.ErrConflict), errors.Is(err, model.ErrSwitched):
-		return fault.BusyTransaction(err.Error())
+		errors.Is(err, errOverlap), errors.Is(err, errWaited), errors.Is(err, model.ErrSwitched):
+		return fault.BusyTransaction(sqlpb.RollbackReason_ROLLBACK_REASON_PREEMPTED, err.Error())
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded), errors.Is(err, ErrCancelled):
 		return fault.Interrupted(err.Error())
 	default: // an error of a statement, which would fail again

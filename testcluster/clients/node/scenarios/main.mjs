@@ -16,6 +16,7 @@ import { Cluster } from "./nodes.mjs";
  * @property {true} [batches] It has no interactive transactions.
  * @property {true} [autocommits] It has no transactions, so each statement of a transfer commits alone.
  * @property {true} [closes] It closes its stream within a transaction.
+ * @property {true} [failsOnce] Its first write after a failed COMMIT fails too.
  * @property {true} [hidesCommit] It reports success if COMMIT fails.
  * @property {true} [renews] It renews its connection every 10 s, and hangs for good if that fails.
  * @property {string[]} [stuck] It needs a new instance after these requests are cut off.
@@ -28,6 +29,7 @@ const known = {
   "drizzle": { wrongRename: true },
   "drizzle+push": { wrongRename: true },
   "knex": { stuck: ["a statement", "COMMIT", "a single write"] },
+  "knex+libsql": { failsOnce: true },
   "kysely": {},
   "libsql": {},
   "libsql+cache": { closes: true },
@@ -115,6 +117,10 @@ async function interrupt(t, what, before, loses, fault) {
   const result = await fault();
   await each(t, `a transaction ${what} before ${before}`, async (c) => {
     await c.expect(loses && isOpen(c) ? reportOfLoss(c, before) : "done", "cluster", "continue");
+    if (loses && before === "COMMIT" && known[c.name].failsOnce) {
+      assert.notEqual(await c.call("cluster", "read"), "failed");
+      await c.expect("failed", "cluster", "log", { entry: ++entries });
+    }
     await furtherWork(c);
   });
   return result;

@@ -1,11 +1,23 @@
 // @ts-check
 import { createRequire } from "node:module";
 import knex from "knex";
+import Database from "libsql";
 import * as sqlite3 from "../sqlite3.mjs";
 
 /** @typedef {import("knex").Knex} Knex */
 
 const Libsql = createRequire(import.meta.url)("@libsql/knex-libsql");
+const BetterSqlite = createRequire(import.meta.url)("knex/lib/dialects/better-sqlite3/index.js");
+
+/** withLibsql puts the package libsql in the place of better-sqlite3. @param {string} url @param {object} options */
+const withLibsql = (url, options) => class extends BetterSqlite {
+  _driver() { return Database; }
+  async acquireRawConnection() {
+    const db = new Database(url, options);
+    if (url.startsWith("file:")) db.exec("PRAGMA foreign_keys=off"); // or a rebuild would delete the child rows
+    return db;
+  }
+};
 
 /** @type {((db: Knex) => Promise<unknown>)[]} */
 const migrations = [
@@ -31,8 +43,9 @@ const statements = (db) => ({
 });
 
 /** @type {import("../contract.mjs").Open} */
-export async function open({ address, path }) {
-  const client = path ? class extends Libsql { _driver() { return sqlite3; } } : Libsql;
+export async function open({ address, path, url, authToken, variant }) {
+  const own = path ? class extends Libsql { _driver() { return sqlite3; } } : Libsql;
+  const client = variant === "libsql" ? withLibsql(url, { authToken }) : own;
   const db = knex({ client, connection: { filename: address }, useNullAsDefault: true });
   /** @type {import("knex").Knex.MigrationSource<number>} */
   const migrationSource = {
