@@ -29,7 +29,7 @@ const known = {
   "drizzle": { wrongRename: true },
   "drizzle+push": { wrongRename: true },
   "knex": { stuck: ["a statement", "COMMIT", "a single write"] },
-  "knex+libsql": { failsOnce: true },
+  "knex+libsql": { failsOnce: true, stuck: ["COMMIT"] },
   "kysely": {},
   "libsql": {},
   "libsql+cache": { closes: true },
