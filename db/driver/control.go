@@ -68,7 +68,7 @@ func (c *Conn) controlScript(ctx context.Context, r Request) (*Results, error) {
 		requests[i] = r
 		requests[i].SQL = part
 	}
-	return c.sequence(ctx, requests)
+	return c.sequence(ctx, requests, false)
 }
 
 // executeDivided executes the parts that divide returns. If there are none, it returns nil.
@@ -80,7 +80,10 @@ func (c *Conn) executeDivided(ctx context.Context, r Request) (*Results, error) 
 	if _, err := r.pack(c.connector.config.TimeFormat); err != nil { // an invalid argument must prevent all parts
 		return nil, err
 	}
-	return c.sequence(ctx, parts)
+	if r.Key != "" && !c.tx.Exists() {
+		return nil, protocolError("a request with a key must be one transaction without inner savepoints")
+	}
+	return c.sequence(ctx, parts, r.Atomic)
 }
 
 func isBeginExclusive(statement string) bool {
@@ -95,7 +98,8 @@ func (c *Conn) empty() *Results {
 }
 
 // sequence executes the parts of a text one after the other, up to the first error, and keeps the results in memory.
-func (c *Conn) sequence(ctx context.Context, parts []Request) (*Results, error) {
+// An outage rolls back a transaction that the text has begun, and if isAtomic is set, any error does.
+func (c *Conn) sequence(ctx context.Context, parts []Request, isAtomic bool) (*Results, error) {
 	all := &Results{call: &call{conn: c}, buffered: true}
 	begin := -1 // the part that has begun the open transaction
 	for i, part := range parts {
@@ -112,7 +116,7 @@ func (c *Conn) sequence(ctx context.Context, parts []Request) (*Results, error) 
 			break
 		}
 	}
-	if begin >= 0 && c.tx.Exists() && IsOutage(all.failure) { // the next user of a pool would join it
+	if begin >= 0 && c.tx.Exists() && (IsOutage(all.failure) || isAtomic && all.failure != nil) { // the next user of a pool would join it
 		c.journal.end()
 		_ = c.Rollback(ctx) // it always ends the transaction, and the caller receives the error of the text
 		if begin == 0 {     // nothing of the text remains

@@ -20,7 +20,7 @@ func (c *Conn) connect(ctx context.Context) error {
 		c.session = nil
 	}
 	routes := c.connector.routes
-	addresses, reserved := routes.plan(c.address)
+	addresses, reserved := routes.plan(c.address, c.chosenAt)
 	g, err := c.connector.search(ctx, toConnect, addresses, c.resumption())
 	if c.leaveDropped(err) {
 		g, err = c.connector.search(ctx, toConnect, addresses, c.resumption())

@@ -177,6 +177,10 @@ func TestReturnToFirstAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake(3)
 		c, home := f.open(t, Config{Addresses: []string{"n3:1"}}), f.nodes[2]
+		idle, err := c.connector.Open(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
 		use := func() {
 			time.Sleep(100 * time.Millisecond)
 			if err := c.ResetSession(t.Context()); err != nil {
@@ -197,6 +201,9 @@ func TestReturnToFirstAddress(t *testing.T) {
 			}
 			if took := time.Since(begun); took < test.trial || took > test.trial+2*time.Second {
 				t.Fatalf("it returns after %v, want about %v", took, test.trial)
+			}
+			if run(t, idle, "select 1"); idle.Node() != home.id {
+				t.Fatalf("a session that has slept through the failure moves to node %d", idle.Node())
 			}
 		}
 

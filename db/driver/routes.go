@@ -138,9 +138,13 @@ func (r *routes) probeFailed(address string, fault balance.Fault) {
 	r.lock().ProbeFailed(address, fault, time.Now())
 }
 
-func (r *routes) plan(lost string) (addresses []string, reserved uint64) {
+func (r *routes) plan(lost string, chosen time.Time) (addresses []string, reserved uint64) {
 	defer r.unlock()
-	return r.lock().Plan(lost)
+	table := r.lock()
+	if table.HasRecovered(lost, chosen) {
+		lost = ""
+	}
+	return table.Plan(lost)
 }
 
 func (r *routes) destination(s balance.Session) (address string, reserved uint64) {

@@ -83,7 +83,10 @@ func (t *sourceTable) acquire(name string) (*source, error) {
 			return (*s.dial.Load())(ctx, address)
 		})
 		s.connector.secret, s.connector.epoch = config.Cred.Secret(), s.epoch
-		s.connector.observeIndex(s.index)
+		if inherited := &s.connector.inherited; s.index != 0 {
+			inherited.Store(s.index)
+			time.AfterFunc(s.expiry.Sub(now), func() { inherited.Store(0) })
+		}
 	}
 	return s, nil
 }
@@ -96,8 +99,8 @@ func (t *sourceTable) release(s *source) error {
 		return nil
 	}
 	err := s.connector.Close()
-	// Only a new index extends the time. Otherwise the retries of a program would keep one that its cluster has lost.
-	if index := s.connector.Index(); index != s.index {
+	// An inherited index must expire, because the program may have opened its pool again after the cluster has lost it.
+	if index := s.connector.index.Load(); index >= s.connector.inherited.Load() {
 		s.index, s.epoch, s.expiry = index, s.connector.epoch, time.Now().Add(indexRetention)
 	}
 	return err

@@ -61,7 +61,8 @@ var (
 	_ driver.StmtQueryContext   = (*statement)(nil)
 )
 
-// ExecContext implements [driver.ExecerContext]. It executes all statements of the text or none.
+// ExecContext implements [driver.ExecerContext]. It executes all statements of the text or none, except that a COMMIT
+// or ROLLBACK among them keeps its effect.
 func (c *Conn) ExecContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Result, error) {
 	results, err := c.executeSQL(ctx, query, args, true)
 	if err != nil {
@@ -112,7 +113,9 @@ func (c *Conn) executeSQL(ctx context.Context, query string, args []driver.Named
 		return nil, err
 	}
 	c.loan.texts++
-	return c.Execute(ctx, Request{SQL: query, Args: values, Atomic: atomic, Level: levelOf(ctx)})
+	results, err := c.Execute(ctx, Request{SQL: query, Args: values, Atomic: atomic, Level: levelOf(ctx)})
+	c.loan.hasFailed = err != nil || results.failure != nil
+	return results, err
 }
 
 // CheckNamedValue implements [driver.NamedValueChecker]. It accepts the types of [Request.Args] and [driver.Valuer].
@@ -158,6 +161,9 @@ func (c *Conn) ResetSession(ctx context.Context) error {
 		return driver.ErrBadConn // nothing was sent: database/sql uses another Conn
 	}
 	if c.pooled && !c.isValidated { // a wrapper hides IsValid from database/sql
+		if c.loan.hasFailed { // its program does not expect a transaction that the text has begun
+			c.loan.texts = 0
+		}
 		c.endLoan()
 	}
 	c.setInUse(true)
@@ -237,8 +243,9 @@ func (c *Conn) IsValid() bool {
 
 // loan is the time between two visits of a Conn to the pool of database/sql.
 type loan struct {
-	// texts counts the calls of ExecContext and QueryContext.
-	texts int
+	// texts counts the calls of ExecContext and QueryContext. hasFailed describes the last one.
+	texts     int
+	hasFailed bool
 	// continues reports that the Conn has come to the pool with a transaction that the program will continue.
 	continues bool
 }

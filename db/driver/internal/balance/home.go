@@ -65,9 +65,16 @@ func (t *Table) Return(s Session, chosen, now time.Time) (address string) {
 	if p == nil || p.address == s.Address || t.leadsTo(p, s.Node) || !p.works() {
 		return ""
 	}
-	if !p.trial.begun.IsZero() || !p.trial.passed.After(chosen) || now.Sub(t.moved) < MoveInterval {
+	if !t.HasRecovered(p.address, chosen) || now.Sub(t.moved) < MoveInterval {
 		return ""
 	}
 	t.moved = now
 	return p.address
+}
+
+// HasRecovered reports whether an address has passed a trial since a time. The loss of an older stream then says
+// nothing about it.
+func (t *Table) HasRecovered(address string, since time.Time) bool {
+	p := t.place(address)
+	return p != nil && p.trial.begun.IsZero() && p.trial.passed.After(since)
 }

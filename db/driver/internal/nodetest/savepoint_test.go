@@ -152,6 +152,10 @@ func TestFailedTextWithSavepoints(t *testing.T) {
 				t.Errorf("%+v: %d releases, %d rows, error %v", test, releases, rows, err)
 			}
 		}
+		keyed := driver.Request{SQL: "savepoint a; savepoint b;" + good + "release a", Args: []any{1}, Atomic: true, Key: "k"}
+		if err := executeRequest(t, conn, keyed); !errors.Is(err, driver.ErrProtocol) {
+			t.Errorf("a key that would have no effect: %v", err)
+		}
 		must(t, executeRequest(t, conn, driver.Request{SQL: "savepoint a"}))
 		texts := []driver.Statement{{SQL: good, Args: []any{1}}, {SQL: "release a"}, {SQL: bad}}
 		err = executeRequest(t, conn, driver.Request{Statements: texts})

@@ -5,9 +5,11 @@ import (
 	"database/sql"
 	sqldriver "database/sql/driver"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/rsqld/rsqld/db"
@@ -137,6 +139,15 @@ func TestWrappedPool(t *testing.T) {
 				return err
 			}))
 			check("RunTx", 2)
+			const script = "begin; insert into t values (?); savepoint s; select abs(1 << 63); release s; commit"
+			if _, err := pool.Exec(script, 3); err == nil {
+				t.Error("an overflow causes no error")
+			}
+			check("a failed script", 2)
+			if hidden == "IsValid" {
+				_, err := pool.Exec(strings.Replace(script, "?", "3", 1))
+				check(fmt.Sprint("a script without arguments, and ", err), 2)
+			}
 
 			conn, err := pool.Conn(t.Context())
 			must(t, err)
