@@ -30,7 +30,7 @@ var boundRoles = map[string]identity.Role{
 	"remove": 0, "replace": 0, "rotate": 0,
 	"costs_here": 0, "waits_here": 0, "rehearse": 0, "rehearsal": 0, "rehearsal_end": 0,
 	"sessions": 0, "sessions_here": 0, "set": 0, "settime": 0, "snapshot": 0, "token": 0, "top_here": 0, "trace": 0,
-	"transfer": 0, "upgrade": 0, "user": 0, "verified": 0, "verify": 0, "watch": 0,
+	"transfer": 0, "upgrade": 0, "user": 0, "verified": 0, "disk": 0, "verify": 0, "watch": 0,
 	"archive": 0, "archiver": 0, "healed": 0, "chains": 0, "compare": 0, "hashes": 0, "incidents": 0,
 	"incident_list": 0, "incident_merge": 0, "acknowledge": 0, "retention": 0,
 	"condition": 0, "load": 0, "may_stop": 0, "survey": 0, "inventory": 0, "predecessors": 0, "restore_user": 0,

@@ -15,4 +15,6 @@ type Answer struct {
 	// long transaction has the write lock, which the entry that rules out the first attempt needs too. It is false if
 	// Heard is set.
 	Busy bool `column:"busy"`
+	// Hangs reports that the member answers, but says that its disk does not. Heard is then false.
+	Hangs bool `column:"hangs,optional"`
 }

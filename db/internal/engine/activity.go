@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
+	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // stallTime is the time without a step or a file operation after which the writer counts as stalled.
@@ -26,6 +27,7 @@ type Work struct {
 // activity observes the calls of Apply. A statement counts as alive unless it waits for a file.
 type activity struct {
 	writer.Activity
+	reads sqlite.Reads
 	// isLate is Work.Late.
 	isLate atomic.Bool
 
@@ -108,6 +110,20 @@ func (s *Set) WritersProgress() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return !a.isStalled()
+}
+
+// FileProgress is an observation of file operations. If two in a row are equal and wait, an operation has run since the
+// first.
+type FileProgress struct {
+	Position int64
+	Waits    bool
+}
+
+// ObserveFiles observes the reads of the writers, and all their file operations. Only one goroutine may call it.
+func (s *Set) ObserveFiles() (reads, all FileProgress) {
+	a := &s.root.activity
+	reads.Position, reads.Waits = a.reads.Observe()
+	return reads, FileProgress{a.Operations.Load(), a.Waiting.Load() > 0}
 }
 
 // Halt interrupts the running entry before the Set is closed. Apply then fails with ErrClosed and stores nothing, so

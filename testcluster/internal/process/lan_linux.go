@@ -130,6 +130,30 @@ func (l *LAN) Freeze(p *Process) (heal func()) {
 	return func() { harness.Must(l.t, p.run.Signal(syscall.SIGCONT)) }
 }
 
+// HangDisk lets no read, write or sync of a node's files return.
+func (l *LAN) HangDisk(p *Process) (heal func()) {
+	return l.hang(p, "pread64,pwrite64,fsync,fdatasync")
+}
+
+// HangReads lets no read of a node's files return.
+func (l *LAN) HangReads(p *Process) (heal func()) { return l.hang(p, "pread64") }
+
+// hang stops each thread of a node that makes one of some system calls. Unlike a faulty device, that needs no root.
+func (l *LAN) hang(p *Process, calls string) (heal func()) {
+	if _, err := exec.LookPath("strace"); err != nil {
+		machine.Lacks(l.t, "the program strace")
+	}
+	tracer := launch.Spawn(l.t, exec.Command("strace", "-f", "-o", os.DevNull, "-p", fmt.Sprint(p.run.PID()),
+		"-e", "trace="+calls, "-e", "inject="+calls+":delay_enter=1000s"))
+	tracer.Await(l.t, "strace", func() error {
+		if !strings.Contains(tracer.Log.String(), "attached") {
+			return errors.New("it has not attached yet")
+		}
+		return nil
+	})
+	return tracer.Kill
+}
+
 // Mute drops the packets of a node to its peers.
 func (l *LAN) Mute(p *Process) (heal func()) {
 	l.drop(p, Except(l.Nodes, p)...)

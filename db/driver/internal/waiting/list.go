@@ -27,7 +27,8 @@ type Stake int
 const (
 	// Outcome means that the request would fail, although its node may yet answer. It never leaves early.
 	Outcome Stake = iota
-	// WorkAtNode is the stake of a read. Its node can finish it without the cluster, so a long one stays.
+	// WorkAtNode is the stake of a read. Its node can finish it without the cluster, so a long one stays
+	// unless the disk hangs.
 	WorkAtNode
 	// WorkAtLeader is the stake of a write that can be repeated. It stays while the leader is busy with it, or
 	// could not execute a retry.
@@ -116,6 +117,8 @@ func (l *List) Answered(q Question, a contact.Answer, now time.Time) (leaving []
 		if r.Node == q.Node && r.mayLeave(q, a) {
 			r.hasLeft, leaving = true, append(leaving, r)
 			delete(l.requests, r)
+		} else if r.Node == q.Node && r.Stake == WorkAtNode { // no later answer about a silent node would move it
+			delete(l.requests, r)
 		}
 	}
 	return leaving
@@ -124,6 +127,8 @@ func (l *List) Answered(q Question, a contact.Answer, now time.Time) (leaving []
 // mayLeave reports whether the request loses nothing if it leaves a node that is not heard.
 func (r *Request) mayLeave(q Question, a contact.Answer) bool {
 	switch {
+	case r.Stake == WorkAtNode:
+		return !r.isLong || a.Hangs
 	case r.Stake == WorkAtLeader && a.Busy:
 		return false
 	case r.Stake == Transaction || r.isLong:
@@ -141,11 +146,8 @@ func (l *List) Unsupported(q Question, now time.Time) { l.postpone(q, longestPau
 // noteLong marks the long requests at a node that is heard.
 func (l *List) noteLong(q Question) {
 	for r := range l.requests {
-		if r.Node != q.Node || q.asked.Sub(r.begun) < longRequest {
-			continue
-		}
-		if r.isLong = true; r.Stake == WorkAtNode {
-			delete(l.requests, r)
+		if r.Node == q.Node && q.asked.Sub(r.begun) >= longRequest {
+			r.isLong = true
 		}
 	}
 }

@@ -34,6 +34,7 @@ func TestWhoLeaves(t *testing.T) {
 	} {
 		for answer, want := range map[contact.Answer]bool{
 			{Heard: true}: false, {Pending: true}: test.ifPending, {}: test.ifLost, {Busy: true}: test.ifBusy,
+			{Hangs: true}: true,
 		} {
 			l, now := NewList(), time.Now()
 			r, elsewhere := &Request{Node: 1, Stake: test.stake}, &Request{Node: 2, Stake: test.stake}

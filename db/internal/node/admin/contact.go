@@ -21,8 +21,16 @@ func (c *caller) contact(ctx context.Context, term raft.Term, args []string) (*s
 	if failed != nil {
 		return nil, failed
 	}
-	if heard {
+	hangs := c.admin.cluster.HasYielded(raft.ID(id))
+	if heard && !hangs {
 		return rows.Encode(contact.Answer{Heard: true}), nil
 	}
-	return rows.Encode(c.session.WorkAt(raft.ID(id))), nil
+	work := c.session.WorkAt(raft.ID(id))
+	work.Hangs = hangs
+	return rows.Encode(work), nil
+}
+
+// disk implements the verb by which a peer whose disk hangs asks about the disk of this node.
+func (c *caller) disk(_ context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
+	return rows.Encode(c.admin.cluster.AnswerDisk(c.session.Peer, args[0] == "true")), nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/node/disk"
 	"github.com/rsqld/rsqld/db/internal/node/measure"
 	"github.com/rsqld/rsqld/db/internal/node/task"
+	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/transport"
 )
@@ -51,6 +52,7 @@ type Cluster struct {
 	lastLeader atomic.Uint64
 	// stops counts the calls of AnnounceStop that are in force.
 	stops atomic.Int32
+	hung  hungDisks
 }
 
 // New returns a Cluster. It starts no goroutine.
@@ -58,7 +60,7 @@ func New(c Config) *Cluster {
 	return &Cluster{
 		databases: c.Databases, disk: c.Disk, endpoint: c.Endpoint, engine: c.Databases.Default(), life: c.Life,
 		measured: c.Measured, replica: c.Replica, self: c.Self, version: c.Version, noLeaderWait: c.NoLeaderWait,
-		timeout: c.Timeout, transactionTime: c.TransactionTime,
+		timeout: c.Timeout, transactionTime: c.TransactionTime, hung: hungDisks{yieldedAt: make(map[raft.ID]time.Time)},
 	}
 }
 

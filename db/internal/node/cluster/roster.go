@@ -47,7 +47,7 @@ func (pr *Progress) isServing(status *raft.Status) bool {
 	if engine.MemberKey(pr.self.Node) == nil || engine.Quarantined() != nil || pr.replica.ApplyErr() != nil || status.Diverged {
 		return false
 	}
-	if status.Leader == 0 && pr.isSilence(status.ContactTicks) {
+	if pr.cluster.Yields() || status.Leader == 0 && pr.isSilence(status.ContactTicks) {
 		return false
 	}
 	age, known := pr.freshness.age(status.Applied, time.Now())

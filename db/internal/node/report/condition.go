@@ -68,6 +68,7 @@ func (rp *Reporter) AddCheck(check func() []control.Warning) {
 // Findings runs the health checks that concern only this node, except that of its readiness.
 func (rp *Reporter) Findings() (found []control.Warning) {
 	add := func(c survey.Check, text, remedy string) { found = append(found, c.Warn(text, remedy)...) }
+	add(survey.Stalled, rp.cluster.DiskHang(), "check its volume; the node continues when that answers")
 	if work, _ := rp.databases.Applying(); work.Stalled {
 		add(survey.Stalled, fmt.Sprintf("makes no progress in applying the entries after %d", rp.replica.Applied()),
 			"check its disk; if that works, restart the node and report this fault")

@@ -58,7 +58,7 @@ func (rp *Reporter) isSuccessor() bool {
 const stopping = "this node is stopping"
 
 // CheckReady returns an error unless this node has applied the recently committed entries, its log and its disk have
-// space, its clock is right, it knows a leader, it has its vote, its replication is not stuck, and it is not stopping.
+// space and do not hang, its clock is right, it knows a leader, it has its vote, its replication is not stuck, and it is not stopping.
 // If its data are older than lag, it tries to catch up, at most for wait.
 func (rp *Reporter) CheckReady(ctx context.Context, lag, wait time.Duration) *fault.Error {
 	notReady := func(format string, args ...any) *fault.Error {
@@ -66,6 +66,9 @@ func (rp *Reporter) CheckReady(ctx context.Context, lag, wait time.Duration) *fa
 	}
 	if rp.cluster.IsStopping() {
 		return notReady(stopping)
+	}
+	if hang := rp.cluster.DiskHang(); hang != "" && rp.cluster.Yields() {
+		return notReady("%s", hang)
 	}
 	if err := cmp.Or(rp.replica.Err(), rp.databases.Quarantined(), rp.engine.Damage()); err != nil {
 		return notReady("%v", err)

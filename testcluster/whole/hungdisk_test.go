@@ -1,0 +1,113 @@
+package whole
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/httpapi"
+	"github.com/rsqld/rsqld/db/sqlite"
+)
+
+const hungDiskPause = 5 * time.Second
+
+func (n *Node) readiness() error { return n.db.Ready(n.cluster.Context(), httpapi.DefaultReadyLag) }
+
+// expectHang checks that a node reports its hung disk until release is called.
+func (c *Cluster) expectHang(n *Node, release func()) {
+	c.Helper()
+	survey, err := c.Leader().Control("survey")
+	for _, report := range []any{n.readiness(), survey} {
+		if c.must(err); !strings.Contains(fmt.Sprint(report), "its disk hangs") {
+			c.Errorf("the report is %v", report)
+		}
+	}
+	release()
+	c.Eventually("readiness", func() bool { return n.readiness() == nil })
+}
+
+func TestPauseAtHungLog(t *testing.T) {
+	at := func(choose func(*Cluster) *Node) func(*Cluster) {
+		return func(c *Cluster) {
+			n, release := choose(c), func() {}
+			defer func() { release() }()
+			a := c.application(driver.Config{Target: driver.TargetAny}, c.startingWith(n)...)
+			operations := append([]operation{(*application).transact}, singleRequests...)
+			pause := a.longestPause(func() { release = n.disk.hang() }, operations...)
+			c.expectWithin("the slowest call", pause, hungDiskPause)
+			c.expectHang(n, release)
+		}
+	}
+	inClusters(t, Options{}, map[string]func(*Cluster){"leader": at((*Cluster).Leader), "follower": at((*Cluster).Follower)})
+}
+
+// A transaction reads a page that is not cached. The log of the leader has nothing to write meanwhile. The read holds
+// mutexes, which would stop virtual time.
+func TestLeaderWithHungRead(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for five election timeouts in real time")
+	}
+	t.Parallel()
+	var victim atomic.Int64
+	released := make(chan struct{})
+	configure := func(node int, config *db.Config) {
+		fault := config.SQLFault
+		config.SQLFault = func(op sqlite.FaultOp, file string, offset int64, n int) int {
+			if op == sqlite.FaultRead && victim.Load() == int64(node) {
+				<-released
+			}
+			return fault(op, file, offset, n)
+		}
+	}
+	Start(t, Options{RealTime: true, Configure: configure}, func(c *Cluster) {
+		release := sync.OnceFunc(func() { close(released) })
+		defer release()
+		leader := c.Leader()
+		_, err := leader.Control("database", "create", "shop")
+		c.must(err)
+		pool := sql.OpenDB(c.Connector(driver.Config{Addresses: []string{leader.Address()}, Database: "shop"}))
+		defer pool.Close()
+		_, err = pool.Exec("create table big as select zeroblob(3000) as b from generate_series(1, 2000)")
+		c.must(err)
+		victim.Store(int64(leader.number))
+		ctx, cancel := context.WithTimeout(c.Context(), time.Minute)
+		defer cancel()
+		c.must(driver.RunTx(ctx, pool, nil, func(tx *sql.Tx) error {
+			_, err := tx.ExecContext(ctx, "insert into big select count(*) from big")
+			return err
+		}))
+		c.expectHang(leader, release)
+	})
+}
+
+func TestSlowDisksKeepTheirLeader(t *testing.T) {
+	scenario := func(c *Cluster) {
+		leader := c.Leader()
+		a, term := c.application(driver.Config{}, leader), leader.db.Status().Raft.Term
+		a.timed(writeOf(1))
+		for range 20 {
+			for _, n := range c.Nodes() {
+				time.AfterFunc(4*time.Second, n.disk.hang())
+			}
+			ready := make(chan error, 1)
+			time.AfterFunc(3500*time.Millisecond, func() { ready <- leader.readiness() })
+			a.timed(writeOf(1))
+			c.must(<-ready)
+			time.Sleep(130 * time.Millisecond)
+		}
+		if now := c.Leader().db.Status().Raft.Term; now != term {
+			c.Errorf("the term has changed from %d to %d", term, now)
+		}
+	}
+	t.Parallel()
+	for _, nodes := range []int{1, 3} {
+		t.Run(fmt.Sprint(nodes), func(t *testing.T) { Start(t, Options{Nodes: nodes}, scenario) })
+	}
+}
