@@ -16,13 +16,13 @@ import (
 
 // checkExecution checks that a node uses the execution version of the release. A later program may change to a newer
 // one, unless cluster.upgrade is manual.
-func (s *stores) checkExecution(t *testing.T, n *node) {
+func (n *node) checkExecution(t *testing.T, old programs) {
 	t.Helper()
-	if s.old.Execution == 0 {
+	if old.Execution == 0 {
 		return
 	}
-	if got := n.status(t, "execution"); got != strconv.Itoa(s.old.Execution) {
-		t.Errorf("the execution version is %s, want %d", got, s.old.Execution)
+	if got := n.status(t, "execution"); got != strconv.Itoa(old.Execution) {
+		t.Errorf("the execution version is %s, want %d", got, old.Execution)
 	}
 }
 
@@ -102,7 +102,7 @@ func (n *node) checkVersion4(t *testing.T) {
 	}
 }
 
-// version5Rows selects everything that writeVersion5 and writeLong store.
+// version5Rows selects everything that writeVersion5, writeVersion7, writeVersion8 and writeLong store.
 const version5Rows = `
 SELECT rowid, what, quote(v) FROM switched ORDER BY rowid;`
 
@@ -160,7 +160,7 @@ func (n *node) checkVersion6(t *testing.T) {
 // version7Setting is a setting that execution version 6 does not have.
 const version7Setting = "cluster.remove_learners_after"
 
-// writeVersion7 stores a value that only execution version 7 computes, because there a series has the type INTEGER.
+// writeVersion7 stores a value that depends on the type of a series, which is INTEGER only in execution version 7.
 func (n *node) writeVersion7(t *testing.T) {
 	t.Helper()
 	n.Run(t, "sql", "-c", `
@@ -170,10 +170,26 @@ INSERT INTO switched SELECT 'series', quote(value) FROM typed;
 DROP TABLE typed`)
 }
 
-// checkVersion7 checks the results of writeVersion7.
-func (n *node) checkVersion7(t *testing.T) {
+// checkVersion7 checks the results of writeVersion7 for the execution version that has executed it.
+func (n *node) checkVersion7(t *testing.T, execution int) {
 	t.Helper()
-	n.expect(t, "SELECT DISTINCT v FROM switched WHERE what = 'series'", "7")
+	want := "7"
+	if execution > 7 {
+		want = "007"
+	}
+	n.expect(t, "SELECT DISTINCT trim(v, '''') FROM switched WHERE what = 'series'", want)
+}
+
+// writeVersion8 stores UUIDs, which execution version 7 lacks. A later program must compute the same ones from the log.
+func (n *node) writeVersion8(t *testing.T) {
+	t.Helper()
+	n.Run(t, "sql", "-c", "INSERT INTO switched VALUES ('uuid', uuid4()), ('uuid', uuid7()), ('uuid', uuid7())")
+}
+
+// checkVersion8 checks the results of writeVersion8. The 15th character of a UUID is its version.
+func (n *node) checkVersion8(t *testing.T) {
+	t.Helper()
+	n.expect(t, "SELECT DISTINCT substr(v, 15, 1) FROM switched WHERE what = 'uuid' ORDER BY 1", "4\n7")
 }
 
 // checkIncident checks that an incident of the release remains after its cause is gone.

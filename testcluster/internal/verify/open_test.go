@@ -16,7 +16,7 @@ func TestStores(t *testing.T) {
 		for _, state := range []string{stopped, killed, behind} {
 			n := s.open(t, old, state)
 			want[state] = s.read(t, n)
-			s.checkExecution(t, n)
+			n.checkExecution(t, s.old)
 			s.checkFeatures(t, n, state)
 			n.Kill()
 			t.Run(state, func(t *testing.T) {
@@ -106,10 +106,15 @@ func (s *stores) checkFeatures(t *testing.T, n *node, state string) {
 	}
 	if s.old.Execution >= 7 {
 		for _, name := range s.lasting() {
-			n.in(name).checkVersion7(t)
+			n.in(name).checkVersion7(t, s.old.Execution)
 		}
 		if got := n.status(t, "setting."+version7Setting); got != "72h0m0s" {
 			t.Errorf("%s is %s, want 72h0m0s", version7Setting, got)
+		}
+	}
+	if s.old.Execution >= 8 {
+		for _, name := range s.lasting() {
+			n.in(name).checkVersion8(t)
 		}
 	}
 }
@@ -182,7 +187,7 @@ func (s *stores) checkReturn(t *testing.T, current programs, want content) {
 	n.Run(t, "set", "cluster.upgrade=manual")
 	n.Stop(t)
 	n = s.start(t, current)
-	s.checkExecution(t, n)
+	n.checkExecution(t, s.old)
 	s.read(t, n)
 	n.Stop(t)
 	s.read(t, s.start(t, s.old)).compare(t, want)

@@ -6,12 +6,17 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/engine"
 )
 
 // TestRollingUpgrade upgrades three nodes one by one under writes. The mixed cluster works under an old and under a new leader.
 // If the release has them, a bound user also writes to a named database, and the leaders share an encrypted archive.
+//
+// If the release has an older execution version, the cluster switches after the last node. Otherwise no switch prevents
+// a return, so the nodes also go back to the release. -short includes an early release, so that it always has a switch.
 func TestRollingUpgrade(t *testing.T) {
-	forClients(t, func(t *testing.T, old, current programs) {
+	forReleases(t, withClients, func(t *testing.T, old, current programs) {
 		first := newNode(t, old.rsqld)
 		if old.ArchiveKey {
 			first.addArchive(t, old)
@@ -23,17 +28,27 @@ func TestRollingUpgrade(t *testing.T) {
 				writer.awaitWrites(t, count)
 			}
 		}
-		for _, n := range slices.Backward(nodes) {
+		replace := func(n *node, program string) {
+			n.checkExecution(t, old)
 			n.Stop(t)
 			awaitWrites(10)
-			n.Program = current.rsqld
+			n.Program = program
 			n.start(t)
 			awaitWrites(30)
 			n.AwaitSuccess(t, "transfer", filepath.Base(n.Data))
 			awaitWrites(30)
 		}
+		for _, n := range slices.Backward(nodes) {
+			replace(n, current.rsqld)
+		}
 		for _, n := range nodes {
 			n.awaitUpgrade(t)
+		}
+		if old.Execution == engine.NewestVersion {
+			first.Run(t, "verify")
+			for _, n := range nodes {
+				replace(n, old.rsqld)
+			}
 		}
 		for database, writer := range writers {
 			check(t, writer.input.Close())

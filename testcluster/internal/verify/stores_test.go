@@ -83,6 +83,9 @@ func (s *stores) fill(t *testing.T, n *node, round string) {
 	if s.old.Execution >= 7 {
 		n.writeVersion7(t)
 	}
+	if s.old.Execution >= 8 {
+		n.writeVersion8(t)
+	}
 }
 
 func (s *stores) writeStopped(t *testing.T) {
