@@ -48,6 +48,8 @@ func parse(t *testing.T, text string) (history []*Transaction) {
 			switch {
 			case key == "session":
 				tx.Session, tx.Stale = int(number(value)), true
+			case key == "connection":
+				tx.Connection = value
 			case key == "confirm":
 				tx.Confirm()
 			case key == "follows":
@@ -87,6 +89,20 @@ func TestCheck(t *testing.T) {
 		{"value twice in the history", `
 			A 1-2 x+1
 			B 3-4 x+1`, "invalid history"},
+
+		{"unknown write after a later one of its connection", `
+			A 1-? connection=a x+1
+			B 3-4 connection=a x+2
+			C 5-6 x=2,1`, "G0-realtime"},
+		{"unknown write after a later one of another connection", `
+			A 1-? connection=a x+1
+			B 3-4 connection=b x+2
+			C 5-6 x=2,1`, ""},
+		{"unknown write after a read and an unknown write of its connection", `
+			A 1-? connection=a x+1
+			B 3-4 connection=a x=
+			C 5-? connection=a x+2
+			D 7-8 connection=a x=2,1 x+3`, ""},
 
 		{"own append missing", `
 			A 1-2 x+1 x=`, "internal"},

@@ -159,6 +159,8 @@ func (c *checker) reason(e edge, a, b int) string {
 		return fmt.Sprintf("T%d sees the time %d, and T%d the time %d", a, from.first, b, to.last)
 	case c.history[e.to].Follows == c.history[e.from]:
 		return fmt.Sprintf("T%d follows it in one request", b)
+	case c.history[e.from].Outcome == Unknown:
+		return fmt.Sprintf("T%d is a later write of the same connection", b)
 	}
 	return fmt.Sprintf("it ended before T%d began", b)
 }

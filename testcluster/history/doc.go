@@ -19,6 +19,7 @@
 // depends on those that have seen an earlier time than it has.
 //
 // A transaction with an unknown outcome counts as committed if a transaction that counts has read one of its values.
+// It may take effect late, but not after a later transaction of its connection that has appended and committed.
 //
 // From the first append on, reads are provisional: they may show values that are never committed, and the transaction then
 // must not commit. Reads before the first append are final, and so are those before [Transaction.Confirm]. The final reads of a

@@ -126,9 +126,28 @@ func (g *graph) addTime(c *checker) {
 		}
 		sessions[t.Session] = session
 	}
+	g.addConnections(c)
 	g.addMoments(c.history, ended, began)
 	for _, id := range slices.Sorted(maps.Keys(sessions)) {
 		g.addMoments(c.history, sessions[id][0], sessions[id][1])
+	}
+}
+
+// addConnections orders each transaction with an unknown outcome before the next committed write of its connection.
+func (g *graph) addConnections(c *checker) {
+	unknown := make(map[string][]int)
+	hasValues := func(v version) bool { return len(v.values) > 0 }
+	for i, t := range c.history {
+		switch {
+		case !c.counts[i] || t.Connection == "":
+		case t.Outcome == Unknown:
+			unknown[t.Connection] = append(unknown[t.Connection], i)
+		case slices.ContainsFunc(c.effects[i].appended, hasValues):
+			for _, earlier := range unknown[t.Connection] {
+				g.add(realtime, earlier, i, nil, 0)
+			}
+			delete(unknown, t.Connection)
+		}
 	}
 }
 

@@ -78,6 +78,9 @@ type Transaction struct {
 	Begin, End int64
 	// Session identifies the session. The transactions of a session see each other in order.
 	Session int
+	// Connection names the connection, or is empty if that is not known. The history must list the transactions of a
+	// connection in the order in which they were sent.
+	Connection string
 	// Stale reports that the transaction only reads, and may miss transactions of other sessions that committed before
 	// it began.
 	Stale bool

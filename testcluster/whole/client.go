@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/testcluster/internal/deadline"
 )
 
 // schema creates the tables that clients write to. Nothing is ever deleted from them.
@@ -25,6 +26,8 @@ type Client struct {
 	requests  int
 	// thinks reports that the client is sometimes idle in a transaction for a long time.
 	thinks bool
+	// deadlines is zero unless the client belongs to Cluster.Load.
+	deadlines deadline.Source
 	// oneLeader reports that the leader and its clock do not change while the client works.
 	oneLeader bool
 	// last is the name of a row that the client knows to exist, or "".
@@ -129,8 +132,21 @@ type result struct {
 
 // execute executes a request and returns the results of the completed statements.
 func (c *Client) execute(ctx context.Context, r driver.Request) (list []result, err error) {
-	return collect(c.conn.Execute(ctx, r))
+	call := c.deadlines.Call
+	if c.conn.Transaction() == driver.TxOpen {
+		call = c.deadlines.Statement
+	}
+	err = call(ctx, func(ctx context.Context) error {
+		if err != nil {
+			c.cluster.History.Note(c.name, "repeats a statement after: %v", err)
+		}
+		list, err = collect(c.conn.Execute(ctx, r))
+		return err
+	})
+	return list, err
 }
+
+func (c *Client) commit(ctx context.Context) error { return c.deadlines.Call(ctx, c.conn.Commit) }
 
 // collect reads all results.
 func collect(results *driver.Results, err error) (list []result, _ error) {

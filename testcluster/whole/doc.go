@@ -11,6 +11,7 @@
 // lose its power (unsynced writes are undone, in the log and in SQLite), get an older disk, run twice, and have a wrong
 // clock. The [Network] drops the packets of any [Way], or those above a size. A [Tap] interrupts a client's stream
 // after any frame. [Cluster.Harm] injects these faults at random, and [Cluster.Load] runs clients meanwhile.
+// Some of their calls have short deadlines. In a transaction, the clients then repeat the statement or roll back.
 // Most of them spread their sessions, and each program uses one of the databases. [Cluster.Churn] creates, restores and drops
 // a further database. [Cluster.Pool] runs an application with database/sql,
 // [Cluster.Crowd] runs clients without pauses, and [Network.Place] sets distances.
@@ -22,6 +23,8 @@
 //
 //   - An acknowledged write was executed once, a refused one never, and one with an unknown outcome at most once.
 //     Transactions are atomic.
+//   - A write with an unknown outcome does not take effect after a later, acknowledged write of its client. This is
+//     checked among the transactions on lists, and among the inserts outside of transactions.
 //   - Each answer belongs to its request: the id of its row, its rows, its number of results.
 //   - No correct request has an error that blames the request.
 //   - A session sees its own writes, and at least the rows that another session of the same connector has seen. A

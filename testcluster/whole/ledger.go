@@ -171,10 +171,36 @@ func (l *Ledger) checkInventory(t *testing.T, results []result) {
 			l.wrong(t, w.client, w.begun, fmt.Sprintf("%v: %s; the result was: %v", w, text, w.err))
 		}
 	}
+	if late, next := findLate(l.writes, there); late != nil {
+		l.wrong(t, late.client, next.begun,
+			fmt.Sprintf("%v took effect after %v; the result was: %v", late, next, late.err))
+	}
 	l.addStoredTimes(results[1].rows)
 	for _, anomaly := range history.Check(l.transactions) {
 		t.Errorf("violation: %v", anomaly)
 	}
+}
+
+// orderedKinds contains the kinds whose rows get their IDs in the order of the commits. A concurrent transaction takes
+// its IDs earlier.
+var orderedKinds = []Kind{Single, Returning, Heavy, Long, Script, Broken, Atomic}
+
+// findLate returns a write that took effect after a later, acknowledged write of its client, and that later write. Both
+// are nil if all writes are in order.
+func findLate(writes []*write, there map[string]found) (late, next *write) {
+	id := func(w *write) int64 { return there[w.names[0]].id }
+	newest := make(map[string]*write) // the write of each client with the highest ID so far
+	for _, w := range writes {
+		if id(w) == 0 || !slices.Contains(orderedKinds, w.kind) {
+			continue
+		}
+		if earlier := newest[w.client]; earlier == nil || id(earlier) < id(w) {
+			newest[w.client] = w
+		} else if w.err == nil {
+			return earlier, w
+		}
+	}
+	return nil, nil
 }
 
 // compare returns a description of the error of a write, or "".

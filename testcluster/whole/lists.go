@@ -74,7 +74,7 @@ func (r *request) listSteps() (steps []listStep) {
 
 // lists appends to lists, and reads them and the clock, in a transaction with one or several requests.
 func (r *request) lists(ctx context.Context) error {
-	t := &history.Transaction{Client: r.name, Begin: r.cluster.History.now()}
+	t := &history.Transaction{Client: r.name, Connection: r.Client.name, Begin: r.cluster.History.now()}
 	steps := r.listSteps()
 	run := r.listRequest
 	if r.random.IntN(4) > 0 {
@@ -143,7 +143,7 @@ func (r *request) listTransactionWith(
 		}
 	}
 	if r.random.IntN(5) > 0 {
-		return r.conn.Commit(ctx)
+		return r.commit(ctx)
 	}
 	t.Outcome = history.Aborted
 	err := r.conn.Rollback(ctx)

@@ -156,10 +156,11 @@ func anyKind(random *rand.Rand) Kind {
 	}
 }
 
-// work executes requests of all kinds. Sometimes it interrupts its own stream at a random frame.
+// work executes requests of all kinds. Sometimes it interrupts its own stream at a random frame, or gives a
+// call a short deadline.
 func (c *Client) work() {
 	load, random := &c.cluster.load, generator(c.cluster.options.Seed, c.name)
-	c.thinks = true
+	c.thinks, c.deadlines.Random = true, generator(c.cluster.options.Seed, "deadlines of "+c.name)
 	longestRest := 200 * time.Millisecond
 	if len(c.cluster.databases) > 1 {
 		longestRest = 350 * time.Millisecond // Churn needs the processor time
@@ -179,6 +180,7 @@ func (c *Client) work() {
 		c.recycle()
 	}
 	c.tap.Leave()
+	c.deadlines.Random = nil
 	if load.aborted.Load() {
 		return
 	}

@@ -231,13 +231,13 @@ func (r *request) transaction(ctx context.Context) error { return r.insertTwo(ct
 func (r *request) concurrent(ctx context.Context) error { return r.insertTwo(ctx, concurrent) }
 
 func (r *request) insertTwo(ctx context.Context, begin string) error {
-	results, err := r.within(ctx, r.conn.Commit, begin, insert(r.name), insert(r.name+"b"))
+	results, err := r.within(ctx, r.commit, begin, insert(r.name), insert(r.name+"b"))
 	r.inserted(r.wrote(err, r.name, r.name+"b"), results, 0)
 	return err
 }
 
 func (r *request) longCommit(ctx context.Context) error {
-	results, err := r.within(ctx, r.conn.Commit, r.anyBegin(), costlyInsert(r.name, lightSteps))
+	results, err := r.within(ctx, r.commit, r.anyBegin(), costlyInsert(r.name, lightSteps))
 	r.inserted(r.wrote(err, r.name), results, 0)
 	return err
 }
@@ -249,7 +249,8 @@ func (r *request) undone(ctx context.Context) error {
 }
 
 func (r *request) savepoint(ctx context.Context) error {
-	_, err := r.within(ctx, r.conn.Commit, r.anyBegin(), "savepoint s", insert(r.name+"u"), "rollback to s", insert(r.name), "release s", insert(r.name+"b"))
+	_, err := r.within(ctx, r.commit, r.anyBegin(),
+		"savepoint s", insert(r.name+"u"), "rollback to s", insert(r.name), "release s", insert(r.name+"b"))
 	r.wrote(err, r.name, r.name+"b")
 	r.wrote(errNeverRun, r.name+"u")
 	return err

@@ -29,7 +29,7 @@ func TestDrillTransactions(t *testing.T) {
 	for i, database := range databases {
 		seed := *seed + uint64(i)<<32
 		config := within(database, f.config())
-		all = append(all, startAppenders(t, seed, max(4, 12/len(databases)), config, &committed[i], &f.paused))
+		all = append(all, startAppenders(t, seed, max(4, 12/len(databases)), config, &committed[i], &f.paused, false))
 	}
 	f.changed = func() {
 		for _, a := range all {

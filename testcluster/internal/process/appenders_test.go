@@ -14,6 +14,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/testcluster/history"
+	"github.com/rsqld/rsqld/testcluster/internal/deadline"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
@@ -34,6 +35,8 @@ type appenders struct {
 	restores  int
 	// paused is set while the clients must begin no transaction.
 	paused *atomic.Bool
+	// hasDeadlines gives single calls short deadlines, and has the order of each connection's writes checked.
+	hasDeadlines bool
 
 	mu      sync.Mutex // guards the fields below
 	config  driver.Config
@@ -50,10 +53,10 @@ type record struct {
 
 // startAppenders creates the tables and starts count clients.
 func startAppenders(t *testing.T, seed uint64, count int, config driver.Config, committed *atomic.Int64,
-	paused *atomic.Bool) *appenders {
+	paused *atomic.Bool, hasDeadlines bool) *appenders {
 	t.Helper()
 	a := &appenders{t: t, database: config.Database, seed: seed, begun: time.Now(), stop: make(chan struct{}), committed: committed,
-		paused: paused, config: config, errors: make(map[string]int)}
+		paused: paused, hasDeadlines: hasDeadlines, config: config, errors: make(map[string]int)}
 	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 	defer cancel()
 	if err := harness.WithConn(ctx, config, func(c *driver.Conn) error {
@@ -132,6 +135,8 @@ type appender struct {
 	session int
 	conn    *driver.Conn
 	pool    *sql.DB
+
+	deadlines deadline.Source
 }
 
 // sessionLength is the number of transactions before a client opens a new session.
@@ -139,6 +144,9 @@ const sessionLength = 300
 
 func (a *appenders) run(number int) {
 	c := &appender{appenders: a, random: rand.New(rand.NewPCG(a.seed, uint64(number)))}
+	if a.hasDeadlines {
+		c.deadlines.Random = rand.New(rand.NewPCG(a.seed, ^uint64(number)))
+	}
 	for !harness.IsClosed(a.stop) {
 		a.mu.Lock()
 		config := a.config
@@ -191,6 +199,9 @@ func (c *appender) transactions() {
 func (c *appender) begin(way string) *record {
 	r := c.record(c.name + ", " + way)
 	r.Session = c.session
+	if c.hasDeadlines {
+		r.Connection = c.name
+	}
 	return r
 }
 

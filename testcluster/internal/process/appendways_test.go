@@ -11,8 +11,26 @@ import (
 	"github.com/rsqld/rsqld/testcluster/history"
 )
 
-// request sends steps in one request. It returns the last row of each step that was answered.
+// request sends steps in one request, sometimes with a short deadline.
 func (c *appender) request(ctx context.Context, steps []step, o driver.Request) (rows [][]any, err error) {
+	err = c.call(ctx, steps[0], c.conn.Transaction() == driver.TxOpen, func(ctx context.Context) error {
+		rows, err = c.send(ctx, steps, o)
+		return err
+	})
+	return rows, err
+}
+
+// call executes a step with run, sometimes with a short deadline. In a transaction it may repeat a refused step, unless
+// the step has several statements, of which some may have been executed.
+func (c *appender) call(ctx context.Context, s step, inTransaction bool, run func(context.Context) error) error {
+	if inTransaction && !strings.Contains(s.sql, ";") {
+		return c.deadlines.Statement(ctx, run)
+	}
+	return c.deadlines.Call(ctx, run)
+}
+
+// send sends steps in one request. It returns the last row of each step that was answered.
+func (c *appender) send(ctx context.Context, steps []step, o driver.Request) (rows [][]any, err error) {
 	var texts []string
 	for _, s := range steps {
 		texts = append(texts, s.sql)
@@ -186,14 +204,17 @@ var errUndone = errors.New("rolled back")
 func (c *appender) interactive(ctx context.Context) {
 	begin := []string{"begin", "begin", "begin immediate", "begin concurrent", "begin concurrent"}[c.random.IntN(5)]
 	r := c.begin(begin)
-	_, err := c.conn.ExecContext(ctx, begin, nil)
+	err := c.deadlines.Call(ctx, func(ctx context.Context) error {
+		_, err := c.conn.ExecContext(ctx, begin, nil)
+		return err
+	})
 	if err != nil {
 		c.end(r, err)
 		return
 	}
 	err = c.body(r, func(s step) ([]any, error) { return c.one(ctx, s, driver.Request{}) })
 	if err == nil {
-		c.end(r, c.conn.Commit(ctx))
+		c.end(r, c.deadlines.Call(ctx, c.conn.Commit))
 		return
 	}
 	c.undo(ctx, r, err)
@@ -222,13 +243,16 @@ func (c *appender) pooled(ctx context.Context) {
 			r.Outcome = history.Aborted // otherwise RunTx would not repeat it
 		}
 		r = c.begin("RunTx")
-		return c.body(r, func(s step) ([]any, error) {
-			if s.Key == "" {
-				_, err := tx.ExecContext(ctx, s.sql)
-				return nil, err
-			}
-			row := make([]any, 2)
-			err := tx.QueryRowContext(ctx, s.sql).Scan(&row[0], &row[1])
+		r.Connection = "" // the pool chooses it
+		return c.body(r, func(s step) (row []any, err error) {
+			err = c.call(ctx, s, true, func(ctx context.Context) error {
+				if s.Key == "" {
+					_, err := tx.ExecContext(ctx, s.sql)
+					return err
+				}
+				row = make([]any, 2)
+				return tx.QueryRowContext(ctx, s.sql).Scan(&row[0], &row[1])
+			})
 			return row, err
 		})
 	})

@@ -11,7 +11,7 @@ import (
 
 // TestDrillHosts proves that transactions are strictly serializable while clients leave hosts that lose their power,
 // freeze, or are cut off from their peers. The clients must continue during each fault. The host returns after a random
-// time, so that it may still execute requests that were repeated elsewhere.
+// time, so that it may still execute requests that were repeated elsewhere, or whose short deadlines have passed.
 func TestDrillHosts(t *testing.T) {
 	long(t)
 	OnLAN(t, func(l *LAN) {
@@ -19,7 +19,7 @@ func TestDrillHosts(t *testing.T) {
 		faults := []HostFault{(*LAN).Kill, (*LAN).PowerOff, (*LAN).Freeze, (*LAN).Isolate, (*LAN).Mute, (*LAN).Deafen}
 		random, committed, rounds := rand.New(rand.NewPCG(*seed, 0)), make(progress, 1), 0
 		config := within(driver.DefaultDatabase, l.Config(l.Nodes[0]))
-		a := startAppenders(t, *seed, 8, config, &committed[0], new(atomic.Bool))
+		a := startAppenders(t, *seed, 8, config, &committed[0], new(atomic.Bool), true)
 		for end := time.Now().Add(lasting(0, 3*time.Minute)); rounds == 0 || time.Now().Before(end); rounds++ {
 			// The next sessions follow the leader, or make followers relay their transactions.
 			config.Target = []driver.Target{driver.TargetAny, ""}[rounds%2]
