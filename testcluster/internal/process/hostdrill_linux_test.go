@@ -10,13 +10,15 @@ import (
 )
 
 // TestDrillHosts proves that transactions are strictly serializable while clients leave hosts that lose their power,
-// freeze, or are cut off from their peers. The clients must continue during each fault. The host returns after a random
+// freeze, have a hung disk, or are cut off. The clients must continue during each fault. The host returns after a random
 // time, so that it may still execute requests that were repeated elsewhere, or whose short deadlines have passed.
 func TestDrillHosts(t *testing.T) {
 	long(t)
 	OnLAN(t, func(l *LAN) {
 		*databaseCount = 1 // for the report; this process runs no other test
-		faults := []HostFault{(*LAN).Kill, (*LAN).PowerOff, (*LAN).Freeze, (*LAN).Isolate, (*LAN).Mute, (*LAN).Deafen}
+		faults := []HostFault{
+			(*LAN).Kill, (*LAN).PowerOff, (*LAN).Freeze, (*LAN).Isolate, (*LAN).Mute, (*LAN).Deafen, (*LAN).HangDisk,
+		}
 		random, committed, rounds := rand.New(rand.NewPCG(*seed, 0)), make(progress, 1), 0
 		config := within(driver.DefaultDatabase, l.Config(l.Nodes[0]))
 		a := startAppenders(t, *seed, 8, config, &committed[0], new(atomic.Bool), true)
