@@ -26,7 +26,8 @@ func Example() {
 	case errors.Is(err, driver.ErrUnique):
 		fmt.Println("there is an ann already")
 	case errors.Is(err, driver.ErrOutcomeUnknown):
-		fmt.Println("check whether ann exists before you try again:", err)
+		// The insert can still take effect later. The unique key on name makes a retry safe.
+		fmt.Println("try again, ann cannot be stored twice:", err)
 	case err != nil:
 		log.Fatal(err)
 	}

@@ -246,7 +246,9 @@ func (r *rollout) summary(journal string) error {
 		if journal != "" {
 			remedy = fmt.Sprintf("add a line `%s NAME/ID` or `%s NAME/ID` for each to %s", committed, rolledBack, journal)
 		}
-		lines = append(lines, fmt.Sprintf("the outcome is unknown in %s: look at their content, and %s", strings.Join(r.unknown, ", "), remedy))
+		lines = append(lines, fmt.Sprintf("the outcome is unknown in %s: look at their content, and %s; "+
+			"the script can still commit later, and only a unique key keeps it from running twice",
+			strings.Join(r.unknown, ", "), remedy))
 	}
 	if lines == nil {
 		return nil

@@ -83,7 +83,8 @@ func (o Database) run(ctx context.Context, s *Shell) error {
 		}
 		err := Control(ctx, c, "database", o.Args(o.Action, o.Name), nil)
 		if o.From != "" && (errors.Is(err, driver.ErrOutcomeUnknown) || errors.Is(err, driver.ErrCancelled)) {
-			return fmt.Errorf("%w; the copy is complete if `rsqld database list` shows it, and otherwise absent", err)
+			return fmt.Errorf("%w; the copy is complete if `rsqld database list` shows it, and otherwise absent, "+
+				"but it can still appear", err)
 		}
 		return err
 	})

@@ -116,7 +116,8 @@ func (m *importer) reportLoaded(failure error) {
 		m.shell.unknown = true
 		last := m.doubtful[len(m.doubtful)-1]
 		fmt.Fprintf(m.shell.Stderr, "the next %s of %s, up to line %d, may have been loaded too: if so, "+
-			"continue with %s, otherwise with %s\n",
+			"continue with %s, otherwise with %s\n"+
+			"  missing rows can still arrive later: only a unique key in the table rules out duplicates\n",
 			counted(len(m.doubtful), "row"), m.order.Name, last.line, m.resume(last.record), m.resume(m.done))
 	case failure != nil && m.loaded > 0 && m.shell.Client.Transaction() != driver.TxNone:
 		fmt.Fprintf(m.shell.Stderr, "the rest of %s was not loaded, and the imported rows are not committed:\n"+

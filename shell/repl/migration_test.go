@@ -159,7 +159,8 @@ func TestUnknownOutcome(t *testing.T) {
 	csv := writeFile(t, t.TempDir(), "n.csv", "a\n1\n2\n")
 	for _, test := range []struct{ script, lost, says string }{
 		{frame("CREATE TABLE n(a);"), "CREATE", "at least 0 rows of d.sql were loaded"},
-		{fmt.Sprintf(".import '%s' n", csv), "INSERT", "up to line 3, may have been loaded too: if so, continue with --skip 3, otherwise with --skip 1"},
+		{fmt.Sprintf(".import '%s' n", csv), "INSERT", "up to line 3, may have been loaded too: if so, " +
+			"continue with --skip 3, otherwise with --skip 1\n  missing rows can still arrive later"},
 	} {
 		c := newCluster(t)
 		c.refuse = func(r driver.Request) error {

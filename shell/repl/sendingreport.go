@@ -36,7 +36,8 @@ func (x *sending) reportLoaded(failure error) {
 		fmt.Fprintf(w, "nothing of %s was loaded\n", x.name)
 		return
 	case x.atomic:
-		fmt.Fprintf(w, "either all or nothing of %s was loaded: look for its tables before you load it again\n", x.name)
+		fmt.Fprintf(w, "either all or nothing of %s was loaded: look for its tables before you load it again"+
+			"; they can still appear later\n", x.name)
 		return
 	}
 	var complete, incomplete, missing []string

@@ -120,7 +120,8 @@ func invalid(err error) *refusal {
 // unknown returns the refusal of a request that may have changed the database.
 func unknown(cause string) *refusal {
 	return (&failure{Code: codeUnknown, Message: "outcome unknown: " + cause +
-		"; the request may have been executed and committed: check that before you repeat it"}).refusal()
+		"; the request may have been executed and committed, or may still be: retry it only if a unique key " +
+		"or its Idempotency-Key prevents a duplicate"}).refusal()
 }
 
 // cancelled returns the refusal of requests whose context has ended.

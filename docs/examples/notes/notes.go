@@ -109,7 +109,7 @@ func fail(w http.ResponseWriter, err error) {
 	log.Print(err)
 	switch {
 	case errors.Is(err, driver.ErrOutcomeUnknown):
-		http.Error(w, "the note may have been stored: check before you send it again", http.StatusGatewayTimeout)
+		http.Error(w, "the note may have been stored, or may still be", http.StatusGatewayTimeout)
 	case errors.Is(err, driver.ErrNoQuorum), errors.Is(err, driver.ErrUnreachable), errors.Is(err, driver.ErrBusy):
 		http.Error(w, "nothing was stored: try again later", http.StatusServiceUnavailable)
 	default:

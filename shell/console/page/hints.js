@@ -12,7 +12,7 @@ const advice = new Map([
   ["SQLITE_BUSY_SNAPSHOT", "the transaction was rolled back: run ROLLBACK unless this was its COMMIT, and retry it from its beginning"],
   ["SQLITE_READONLY", "writes need the switch read-only to be off, and a user with the role write"],
   ["NO_QUORUM", "nothing was executed; the overview shows which nodes are reachable, and reads at level local still work"],
-  ["OUTCOME_UNKNOWN", "the write may have been executed: check that before you retry it"],
+  ["OUTCOME_UNKNOWN", "the write may have been executed, or may still be: retry it only if a unique key prevents a duplicate"],
   ["RESPONSE_TOO_LARGE", "the statement was executed, and only its rows are missing: do not retry it"],
   ["STALE", "this node has not applied all that the page has seen; try again, or read older data at level local"],
   ["SQLITE_TOOBIG", "split the statement into smaller ones"],

@@ -181,7 +181,7 @@ export class Session {
       sentences.push("Unless this statement has committed the transaction, it is rolled back. Run ROLLBACK to continue.");
       await this.#release(baton).catch(() => sentences.push("It may keep the write lock until another writer waits."));
     } else if (!reported && !readOnly && this.#transaction === "none") {
-      sentences.push("The outcome is unknown: check whether it was executed before you retry it.");
+      sentences.push("The outcome is unknown: it can still take effect later, so retry it only if a unique key prevents a duplicate.");
     }
     return new Unanswered(sentences.join(" "), { cause: error });
   }

@@ -136,7 +136,8 @@ func TransactionState(message string) *Error {
 // OutcomeUnknown returns the error of a write that may have been executed, or may still be.
 func OutcomeUnknown(err error) *Error {
 	return &Error{Class: sqlpb.Class_CLASS_OUTCOME_UNKNOWN,
-		Message: fmt.Sprintf("the outcome of the write is unknown: %v; read before writing it again", err)}
+		Message: fmt.Sprintf("the outcome of the write is unknown: %v; it can still take effect later, "+
+			"so retry it only if a unique key prevents a duplicate", err)}
 }
 
 // Executed returns the error for a write that is committed at index, and whose answer cannot be delivered because of why.

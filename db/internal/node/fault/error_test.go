@@ -26,7 +26,8 @@ func TestErrorAfterStatements(t *testing.T) {
 		{Busy("x"), 1, 1, "database is locked: x (the statement before it was executed; it and the following ones were not)"},
 		{Ended(ctx), 3, 1, "interrupted: cancelled by the client (each of the 3 statements before it was executed; it and the following ones were not)"},
 		{Ended(ctx), 3, 0, "interrupted: cancelled by the client; nothing was changed"},
-		{OutcomeUnknown(errors.New("x")), 1, 1, "the outcome of the write is unknown: x; read before writing it again (the statement before it was executed)"},
+		{OutcomeUnknown(errors.New("x")), 1, 1, "the outcome of the write is unknown: x; it can still take effect " +
+			"later, so retry it only if a unique key prevents a duplicate (the statement before it was executed)"},
 		{&Error{Class: sqlpb.Class_CLASS_SQL, Message: "near x"}, 2, 2, "near x"},
 		{ShuttingDown(), 1, 0, "this node is shutting down; connect to another"},
 		{&Error{Class: sqlpb.Class_CLASS_TOO_LARGE, Message: "applied", Applied: true}, 1, 1, "applied (the statement before it was executed)"},
