@@ -133,3 +133,14 @@ func TestDriverLinksNoQUIC(t *testing.T) {
 		}
 	}
 }
+
+// TestProgramLinksNoTesting proves that rsqld demo, which uses this package, brings no test helpers into the program.
+func TestProgramLinksNoTesting(t *testing.T) {
+	packages := strings.Fields(goList(t, "-deps", module))
+	if !slices.Contains(packages, module+"/db") {
+		t.Fatalf("the program imports only %v", packages)
+	}
+	if slices.Contains(packages, "testing") {
+		t.Error("the program imports package testing")
+	}
+}

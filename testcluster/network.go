@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/rsqld/rsqld/testcluster/internal/launch"
+	"github.com/rsqld/rsqld/testcluster/internal/loopback"
 )
 
 // Network connects nodes through UDP sockets on loopback and injects faults. Each ordered pair of nodes has a rule that
@@ -74,9 +74,9 @@ func (n *Network) PacketConn(node int) (net.PacketConn, error) {
 	var clients net.Listener
 	var err error
 	if a != nil {
-		conn, clients, err = launch.Listen(a.port)
+		conn, clients, err = loopback.Listen(a.port)
 	} else {
-		conn, clients, err = launch.ListenAnywhere()
+		conn, clients, err = loopback.ListenAnywhere()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("opening the sockets of node %d: %w", node, err)
@@ -90,7 +90,7 @@ func (n *Network) PacketConn(node int) (net.PacketConn, error) {
 }
 
 // FreeAddress returns a loopback address whose port is free for UDP and TCP, for a process. It returns each port once.
-func FreeAddress() (netip.AddrPort, error) { return launch.FreeAddress() }
+func FreeAddress() (netip.AddrPort, error) { return loopback.FreeAddress() }
 
 // Address returns host:port of a node, or "" before its socket was opened for the first time.
 func (n *Network) Address(node int) string {
@@ -287,7 +287,7 @@ func (n *Network) detach(node int) error {
 	if unused == nil {
 		return nil
 	}
-	return launch.Release(unused)
+	return loopback.Release(unused)
 }
 
 // packetConn is the socket of one node and applies the rules to all packets. It hides the additional methods of a UDP
@@ -331,7 +331,7 @@ func (c *packetConn) ReadFrom(p []byte) (int, net.Addr, error) {
 // Close implements net.PacketConn.
 func (c *packetConn) Close() error {
 	c.close.Do(func() {
-		c.err = errors.Join(launch.Release(c.socket), c.network.detach(c.node))
+		c.err = errors.Join(loopback.Release(c.socket), c.network.detach(c.node))
 	})
 	return c.err
 }
@@ -367,7 +367,7 @@ type clientListener struct {
 	node    int
 }
 
-func (l *clientListener) Close() error { return launch.Release(l.Listener) }
+func (l *clientListener) Close() error { return loopback.Release(l.Listener) }
 
 func (l *clientListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/testcluster/internal/launch"
+	"github.com/rsqld/rsqld/testcluster/internal/loopback"
 )
 
 // A cluster is three rsqld processes with the default settings. The first one is the leader.
@@ -35,7 +35,7 @@ func findProgram(flag, program string) (string, error) {
 
 // startNode starts a node at a free address, and waits until it is ready.
 func (c *cluster) startNode(h *host, name, program string, args ...string) (address string, pid int, err error) {
-	free, err := launch.FreeAddress()
+	free, err := loopback.FreeAddress()
 	if err != nil {
 		return "", 0, err
 	}

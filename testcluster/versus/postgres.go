@@ -22,7 +22,7 @@ import (
 
 	_ "github.com/jackc/pgx/v5/stdlib"
 
-	"github.com/rsqld/rsqld/testcluster/internal/launch"
+	"github.com/rsqld/rsqld/testcluster/internal/loopback"
 )
 
 const (
@@ -160,7 +160,7 @@ func (p *postgres) startStandby(name string) error {
 
 // serve starts the server of a data directory, and returns its address once it accepts connections.
 func (p *postgres) serve(name string, settings ...string) (string, error) {
-	address, err := launch.FreeAddress()
+	address, err := loopback.FreeAddress()
 	if err != nil {
 		return "", err
 	}

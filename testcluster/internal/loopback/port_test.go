@@ -1,4 +1,4 @@
-package launch
+package loopback
 
 import "testing"
 
@@ -16,6 +16,8 @@ func TestSequencesShareNoPort(t *testing.T) {
 		}
 	}
 	for _, claim := range append(sequences[0].claims, sequences[1].claims...) {
-		check(t, claim.Close())
+		if err := claim.Close(); err != nil {
+			t.Error(err)
+		}
 	}
 }

@@ -1,4 +1,4 @@
-package launch
+package loopback
 
 import (
 	"errors"
@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"sync"
 	"syscall"
-	"testing"
 )
 
 // Ports are outside the ephemeral ranges (from 32768 on Linux, from 49152 on other systems), so that the system does
@@ -93,14 +92,6 @@ func FreeAddress() (netip.AddrPort, error) {
 		return netip.AddrPort{}, err
 	}
 	return conn.LocalAddr().(*net.UDPAddr).AddrPort(), errors.Join(Release(conn), Release(clients))
-}
-
-// Address returns a free address as host:port, or ends the test.
-func Address(t testing.TB) string {
-	t.Helper()
-	address, err := FreeAddress()
-	check(t, err)
-	return address.String()
 }
 
 // Release closes a socket whose port may be opened again immediately. A process that the test starts has a copy of all
