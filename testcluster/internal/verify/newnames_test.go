@@ -54,6 +54,9 @@ func newNames(t *testing.T, source, report string) (names []string) {
 		}
 	}
 	for _, m := range moved {
+		if m.path == module+"/db/engine" {
+			continue // it promises no member after 0.7.0, so its internal types may grow
+		}
 		before := memberNames(loadType(t, source, m.path, m.name))
 		for _, member := range memberNames(loadType(t, root, m.path, m.name)) {
 			if !slices.Contains(before, member) {
