@@ -82,7 +82,7 @@ func TestResolveCommit(t *testing.T) {
 			s.send(failed(frame.GetCommit().Id, sqlpb.Class_CLASS_NO_QUORUM, sqlpb.Retry_RETRY_TRANSACTION, "not committed"))
 		}
 	})
-	if err := third.ResolveCommit(t.Context(), id); !errors.Is(err, ErrNoQuorum) || !mayRunAgain(err) {
+	if err := third.ResolveCommit(t.Context(), id); !errors.Is(err, ErrNoQuorum) || !IsRetryable(err) {
 		t.Error(err)
 	}
 }

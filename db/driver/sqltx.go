@@ -77,7 +77,7 @@ func RunTx(ctx context.Context, db *sql.DB, opts *sql.TxOptions, f func(*sql.Tx)
 	pause, conflicts := 5*time.Millisecond, 0
 	for begun := time.Now(); ; {
 		err := runOnce(ctx, db, opts, f)
-		if !mayRunAgain(err) || time.Since(begun) > RunTxPatience {
+		if !IsRetryable(err) || time.Since(begun) > RunTxPatience {
 			return err
 		}
 		if errors.Is(err, ErrConflict) && conflicts < RunTxConflicts && ctx.Err() == nil {
@@ -102,15 +102,18 @@ func runOnce(ctx context.Context, db *sql.DB, opts *sql.TxOptions, f func(*sql.T
 	if err = f(tx); err == nil {
 		return tx.Commit()
 	}
-	if unconfirmed := tx.Rollback(); mayRunAgain(unconfirmed) && !mayRunAgain(err) {
+	if unconfirmed := tx.Rollback(); IsRetryable(unconfirmed) && !IsRetryable(err) {
 		// err is not wrapped, because it may be based on rows that were never committed.
 		return fmt.Errorf("%w (the function had failed with: %v)", unconfirmed, err)
 	}
 	return err
 }
 
-// mayRunAgain reports whether an error means that the transaction was rolled back and may be repeated.
-func mayRunAgain(err error) bool {
+// IsRetryable reports whether a transaction that has failed with err may succeed if it is rolled back and run again
+// from its beginning, as after a conflict or a failover. It is false for nil, and if the outcome is unknown.
+//
+// [RunTx] retries by this test. Use it for a retry loop around a library that begins its own transactions.
+func IsRetryable(err error) bool {
 	failed, ok := errors.AsType[*Error](err)
 	if !ok {
 		return false
