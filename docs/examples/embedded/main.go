@@ -70,5 +70,7 @@ func run(address string, config db.Config) (err error) {
 	}
 	pool := sql.OpenDB(connector)
 	defer pool.Close()
+	pool.SetMaxOpenConns(16)
+	pool.SetMaxIdleConns(16)
 	return notes.Run(ctx, address, pool)
 }

@@ -1,6 +1,8 @@
 // Package notes is a small web service that stores notes in a database. Two programs run it: example client connects to
 // a cluster, and example embedded runs a node of the cluster in its own process. They differ only in how they open the
 // database.
+//
+// The service follows docs/service.md, so any number of instances can start together and share its users.
 package notes
 
 import (
@@ -19,20 +21,51 @@ import (
 )
 
 const (
-	maxNote         = 64 << 10 // bytes
-	requestTimeout  = 5 * time.Second
-	shutdownTimeout = 10 * time.Second
+	maxNote         = 64 << 10         // bytes
+	requestTimeout  = 30 * time.Second // outlasts a failover, and a wait for the write lock
+	shutdownTimeout = 2 * requestTimeout
 )
+
+// migrations contains the changes of the schema in their order. New ones are appended.
+var migrations = []string{
+	`CREATE TABLE IF NOT EXISTS note(id INTEGER PRIMARY KEY, text TEXT NOT NULL)`,
+	`ALTER TABLE note ADD COLUMN request TEXT; CREATE UNIQUE INDEX note_request ON note(request)`,
+}
+
+// migrate runs the migrations that the database lacks. It reads the version inside the transaction, so instances that
+// start together take turns, and only the first one finds something to do.
+func migrate(ctx context.Context, db *sql.DB) error {
+	if _, err := db.ExecContext(ctx, `CREATE TABLE IF NOT EXISTS migration(version INTEGER PRIMARY KEY)`); err != nil {
+		return err
+	}
+	return driver.RunTx(ctx, db, nil, func(tx *sql.Tx) error {
+		var done int
+		if err := tx.QueryRowContext(ctx, `SELECT count(*) FROM migration`).Scan(&done); err != nil {
+			return err
+		}
+		for ; done < len(migrations); done++ {
+			if _, err := tx.ExecContext(ctx, migrations[done]); err != nil {
+				return err
+			}
+			if _, err := tx.ExecContext(ctx, `INSERT INTO migration VALUES(?)`, done+1); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
 
 type service struct{ db *sql.DB }
 
-// NewHandler creates the table if it does not exist, and returns the service:
+// NewHandler migrates the database, and returns the service:
 //
-//	POST /notes  stores the body as a note
+//	POST /notes  stores the body as a note, once for each value of the optional header Idempotency-Key
 //	GET /notes   returns the newest 100 notes
+//
+// If a user's requests can reach several instances, db must have the level linearizable.
 func NewHandler(ctx context.Context, db *sql.DB) (http.Handler, error) {
-	if _, err := db.ExecContext(ctx, `CREATE TABLE IF NOT EXISTS note(id INTEGER PRIMARY KEY, text TEXT NOT NULL)`); err != nil {
-		return nil, fmt.Errorf("creating the table: %w", err)
+	if err := migrate(ctx, db); err != nil {
+		return nil, fmt.Errorf("migrating the database: %w", err)
 	}
 	s := &service{db}
 	mux := http.NewServeMux()
@@ -47,6 +80,7 @@ type note struct {
 }
 
 func (s *service) add(w http.ResponseWriter, r *http.Request) {
+	// The body is read before the transaction, so that a slow client delays no other writer.
 	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxNote))
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
@@ -54,23 +88,36 @@ func (s *service) add(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
-	result, err := s.db.ExecContext(ctx, `INSERT INTO note(text) VALUES(?)`, string(text))
+	stored, err := s.store(ctx, r.Header.Get("Idempotency-Key"), string(text))
 	if err != nil {
 		fail(w, err)
 		return
 	}
-	id, err := result.LastInsertId()
-	if err != nil {
-		fail(w, err)
-		return
-	}
-	reply(w, http.StatusCreated, note{id, string(text)})
+	reply(w, http.StatusCreated, stored)
+}
+
+// store adds a note, or returns the note that an earlier request with this key has added. An empty key matches none.
+func (s *service) store(ctx context.Context, key, text string) (n note, err error) {
+	err = driver.RunTx(ctx, s.db, nil, func(tx *sql.Tx) error {
+		err := tx.QueryRowContext(ctx, `SELECT id, text FROM note WHERE request = ?`, key).Scan(&n.ID, &n.Text)
+		if !errors.Is(err, sql.ErrNoRows) {
+			return err
+		}
+		const insert = `INSERT INTO note(request, text) VALUES(nullif(?, ''), ?) RETURNING id, text`
+		return tx.QueryRowContext(ctx, insert, key, text).Scan(&n.ID, &n.Text)
+	})
+	return n, err
 }
 
 func (s *service) list(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
-	notes, err := s.newest(ctx)
+	// A read-only transaction takes no lock. RunTx retries it if an election takes long, or its node fails.
+	var notes []note
+	err := driver.RunTx(ctx, s.db, &sql.TxOptions{ReadOnly: true}, func(tx *sql.Tx) (err error) {
+		notes, err = newest(ctx, tx)
+		return err
+	})
 	if err != nil {
 		fail(w, err)
 		return
@@ -78,8 +125,8 @@ func (s *service) list(w http.ResponseWriter, r *http.Request) {
 	reply(w, http.StatusOK, notes)
 }
 
-func (s *service) newest(ctx context.Context) ([]note, error) {
-	rows, err := s.db.QueryContext(ctx, `SELECT id, text FROM note ORDER BY id DESC LIMIT 100`)
+func newest(ctx context.Context, tx *sql.Tx) ([]note, error) {
+	rows, err := tx.QueryContext(ctx, `SELECT id, text FROM note ORDER BY id DESC LIMIT 100`)
 	if err != nil {
 		return nil, err
 	}
@@ -109,8 +156,9 @@ func fail(w http.ResponseWriter, err error) {
 	log.Print(err)
 	switch {
 	case errors.Is(err, driver.ErrOutcomeUnknown):
-		http.Error(w, "the note may have been stored, or may still be", http.StatusGatewayTimeout)
-	case errors.Is(err, driver.ErrNoQuorum), errors.Is(err, driver.ErrUnreachable), errors.Is(err, driver.ErrBusy):
+		http.Error(w, "the note may have been stored, or may still be: retry only with the same Idempotency-Key",
+			http.StatusGatewayTimeout)
+	case driver.IsRetryable(err), driver.IsOutage(err):
 		http.Error(w, "nothing was stored: try again later", http.StatusServiceUnavailable)
 	default:
 		http.Error(w, "internal error", http.StatusInternalServerError)
