@@ -66,7 +66,7 @@ func announceRemoteJoin(w io.Writer, address, tokenFile string, needsToken bool,
 		fmt.Fprintf(w, "add a node:   rsqld --join %s%s\n", word(address), shared)
 		return
 	}
-	fmt.Fprintf(w, "add a node:   rsqld --join %s --token @join-token%s\n", word(address), shared)
+	fmt.Fprintf(w, "add a node:   rsqld --join %s --join-token @join-token%s\n", word(address), shared)
 	fmt.Fprintf(w, "              on another machine, after you have copied %s there\n", word(tokenFile))
 }
 

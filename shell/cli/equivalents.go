@@ -39,7 +39,7 @@ var (
 	commandEquivalents = []equivalent{
 		{"shell cli repl connect query exec", "use rsqld sql"},
 		{"serve server run", "use rsqld start"},
-		{"join", "use rsqld --join HOST --token TOKEN"},
+		{"join", "use rsqld --join HOST --join-token TOKEN"},
 		{"member members cluster", "use rsqld nodes, promote or remove"},
 		{"endpoint", "use rsqld status or rsqld health"},
 		{"snapshot", "use rsqld backup or rsqld restore"},

@@ -38,7 +38,7 @@ func TestReadmeOnThreeHosts(t *testing.T) {
 
 	out := runOnHosts(t, "hosts.sh", "readme.sh", commands)
 	for _, want := range []string{
-		afterFailover + "restarted:\n" + afterFailover, "rsqld --join 10.0.0.1:4001 --token @join-token",
+		afterFailover + "restarted:\n" + afterFailover, "rsqld --join 10.0.0.1:4001 --join-token @join-token",
 		"omit --listen, or use --listen 10.0.0.4:4001", "contains a cluster of its own", ",learner,10.0.0.4:4001",
 		"https://10.0.0.4:4001/",
 		"http://10.0.0.44 200\nhttp://127.0.0.1 200\nhttp://10.1.0.4 400\nhttps://10.1.0.4 200\n",
