@@ -113,7 +113,7 @@ func (g guide) applyOverRelease() {
 
 // commands returns the commands in a section of the guide.
 func (g guide) commands(heading string) (script string) {
-	pages := read(g.t, "../../docs/kubernetes.md") + "\n#" + read(g.t, "../../docs/upgrades.md")
+	pages := read(g.t, "../../docs/kubernetes.md") + "\n#" + read(g.t, "../../docs/old-releases.md")
 	_, section, _ := strings.Cut(pages, heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	for line := range strings.Lines(section) {
