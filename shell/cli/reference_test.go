@@ -40,7 +40,7 @@ const otherVariables = `
 | ´RSQLD_MODERNC_VERSION´ | the [version of modernc.org/sqlite](move.md#driver-versions) that such a program had |
 | ´RSQLD_RECURSIVE_TRIGGERS´ | ´on´ makes the triggers of such a program recursive |
 | ´RSQLD_YES´, ´RSQLD_FORCE´, ´RSQLD_SKIP´, ´RSQLD_ACCEPT_LOSS´ | Do not export these: they set their flags, so that every later command accepts a loss without a question |
-| ´GOMAXPROCS´, ´GOGC´, ´GOMEMLIMIT´ | [Go's runtime](performance.md#gos-runtime) |
+| ´GOMAXPROCS´, ´GOGC´, ´GOMEMLIMIT´ | [Go's runtime](contributing/internals.md#gos-runtime) |
 | ´VISUAL´, ´EDITOR´, ´PAGER´, ´NO_COLOR´, ´TERM´ | the editor, the pager and the colours of the shell |
 | ´XDG_CONFIG_HOME´ | on Linux, [logins](operations.md#log-in) are in ´rsqld/logins´ below it, by default below ´~/.config´ |
 | ´XDG_STATE_HOME´ | the shell keeps its history in ´rsqld/history´ below it, by default below ´~/.local/state´ |

@@ -16,10 +16,6 @@ const sqlManual, settingsManual = "../../../docs/sql.md", "../../../docs/referen
 // its default. With -rewrite, the messages are updated.
 func TestManualTellsTheTruth(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile(sqlManual)
-	if err != nil {
-		t.Fatal(err)
-	}
 	limits, err := os.ReadFile(settingsManual)
 	if err != nil {
 		t.Fatal(err)
@@ -29,25 +25,15 @@ func TestManualTellsTheTruth(t *testing.T) {
 	l.bootstrap(nil)
 	l.script("create table t(a); create virtual table f using fts5(x); create table auto(id integer primary key autoincrement); analyze")
 	l.apply(e)
-	head, rest, _ := strings.Cut(string(text), "\n## What is refused")
-	table, tail, _ := strings.Cut(rest, "\n## ")
-	row := regexp.MustCompile("(?m)^\\| `(.*?)` \\| ?(.*?) ?\\|$")
-	count := 0
-	written := row.ReplaceAllStringFunc(table, func(line string) string {
-		cells := row.FindStringSubmatch(line)
-		r := l.run(e, cells[1])
-		count++
-		if r.Err == nil {
-			t.Errorf("%s is not refused", cells[1])
-			return line
+	run := func(sql string) error {
+		if r := l.run(e, sql); r.Err != nil {
+			return r.Err
 		}
-		if r.Err.Error() != cells[2] && !*rewrite {
-			t.Errorf("%s:\n got %s\nwant %s", cells[1], r.Err, cells[2])
-		}
-		return "| `" + cells[1] + "` | " + r.Err.Error() + " |"
-	})
+		return nil
+	}
+	count := checkRefusals(t, sqlManual, "What is refused", run) + checkRefusals(t, "DESIGN.md", "Rare refusals", run)
 	if count < 19 {
-		t.Errorf("the table has %d rows", count)
+		t.Errorf("the tables have %d rows", count)
 	}
 	for name, fallback := range model.SettingDefaults {
 		if name == model.SettingMaxRows || name == model.SettingMaxSteps || name == model.SettingMaxBytes {
@@ -57,9 +43,34 @@ func TestManualTellsTheTruth(t *testing.T) {
 			t.Errorf("setting %s with its default %s is not in the manual", name, fallback)
 		}
 	}
+}
+
+// checkRefusals runs the statements of the table below a heading, and returns their number.
+func checkRefusals(t *testing.T, page, heading string, run func(sql string) error) (count int) {
+	text, err := os.ReadFile(page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	head, rest, _ := strings.Cut(string(text), "\n## "+heading)
+	table, tail, _ := strings.Cut(rest, "\n## ")
+	row := regexp.MustCompile("(?m)^\\| `(.*?)` \\| ?(.*?) ?\\|$")
+	written := row.ReplaceAllStringFunc(table, func(line string) string {
+		cells := row.FindStringSubmatch(line)
+		err := run(cells[1])
+		count++
+		if err == nil {
+			t.Errorf("%s is not refused", cells[1])
+			return line
+		}
+		if err.Error() != cells[2] && !*rewrite {
+			t.Errorf("%s:\n got %s\nwant %s", cells[1], err, cells[2])
+		}
+		return "| `" + cells[1] + "` | " + err.Error() + " |"
+	})
 	if *rewrite {
-		if err := os.WriteFile(sqlManual, []byte(head+"\n## What is refused"+written+"\n## "+tail), 0o644); err != nil {
+		if err := os.WriteFile(page, []byte(head+"\n## "+heading+written+"\n## "+tail), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
+	return count
 }
