@@ -39,7 +39,7 @@ func (g healing) covers(s Snapshot) bool {
 
 func (g healing) String() string {
 	if g.content == nil {
-		return fmt.Sprintf("a node was healed at entry %d", g.last)
+		return fmt.Sprintf("a node was repaired at entry %d", g.last)
 	}
 	return fmt.Sprintf("node %d had a wrong copy of the database %s", g.content.Node, g.content.Name)
 }
@@ -126,7 +126,7 @@ func (u *Uploader) Record(ctx context.Context, g Healing) error {
 	if ahead, err := u.isAhead(ctx, g.Last); err != nil {
 		return err
 	} else if ahead {
-		return fmt.Errorf("node %d reports a healing at entry %d, which is not committed", g.Node, g.Last)
+		return fmt.Errorf("node %d reports a repair at entry %d, which is not committed", g.Node, g.Last)
 	}
 	m := &archivepb.Healing{
 		Origin: u.config.Program.origin(), Node: uint64(g.Node), Database: uint64(g.Database),
@@ -167,7 +167,7 @@ func (r *reporter) step(ctx context.Context) error {
 			if r.failures++; r.failures < slowIntervals {
 				return nil
 			}
-			return fmt.Errorf("reporting a healing to the leader: %w", err)
+			return fmt.Errorf("reporting a repair to the leader: %w", err)
 		}
 		r.reported[g], r.failures = true, 0
 	}

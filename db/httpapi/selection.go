@@ -116,7 +116,7 @@ func (a *API) checkUnselected(r *http.Request, database string) error {
 	if isBound, err := a.isBound(r); err != nil || isBound { // the token may select default
 		return err
 	}
-	const advice = "use the token of a bound user, or send the header x-namespace"
+	const advice = "use the token of a database-scoped user, or send the header x-namespace"
 	if label == "" {
 		return badRequest("the request selects no database, which --http-require-database requires: %s", advice)
 	}

@@ -106,7 +106,8 @@ func (s *Shell) dropDatabase(ctx context.Context, c Client, o Database) error {
 	users, err := boundUsers(ctx, c, o.Name) // first, because only those who may drop a database may list users
 	if denied, is := errors.AsType[*driver.Error](err); is && denied.Class == driver.ClassDenied {
 		renamed := *denied
-		renamed.Message = "access denied: to drop a database, a user needs the role admin and must not be bound"
+		renamed.Message = "access denied: to drop a database, a user needs the role admin and must not be " +
+			"database-scoped"
 		return &renamed
 	}
 	if err != nil {

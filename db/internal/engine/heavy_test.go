@@ -228,7 +228,8 @@ func TestTryWaitsAndEnds(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := l.try(ctx, e, "insert into t values(1)"); err == nil || !strings.Contains(err.Error(), "all 2 trials of heavy requests") {
+	if _, err := l.try(ctx, e, "insert into t values(1)"); err == nil ||
+		!strings.Contains(err.Error(), "all 2 dry runs of heavy requests") {
 		t.Errorf("a further trial: %v", err)
 	}
 	if err := e.Close(); err != nil {

@@ -20,12 +20,14 @@ var (
 	Turns            = newKind("turns", "turns to compute", "", func(int64) (int64, int64) { return 0, 0 })
 	Compilations     = newKind("compilations", "compilations", "", func(size int64) (int64, int64) { return 1, size })
 	LongCompilations = newKind("long compilations", "compilations of long statements", "", func(int64) (int64, int64) { return 1, 2 })
-	Trials           = newKind("trials", "trials of heavy requests", "", func(int64) (int64, int64) { return 1, 4 })
-	Writes           = newKind("writes", "pending writes of bound users", "", func(size int64) (int64, int64) { return 16, 16 * size })
-	Feeds            = newKind("feeds", "change feeds", "--changes-clients", func(size int64) (int64, int64) { return 4, 16 * size })
-	Exports          = newKind("exports", "backups and dumps", "", func(size int64) (int64, int64) { return 1, size })
-	Sessions         = newKind("sessions", "sessions", "limit sessions", func(size int64) (int64, int64) { return 16, size / 8 })
-	TemporarySpace   = newKind("temporary space", "bytes of temporary files", "--temp-max-bytes",
+	Trials           = newKind("trials", "dry runs of heavy requests", "",
+		func(int64) (int64, int64) { return 1, 4 })
+	Writes = newKind("writes", "pending writes of database-scoped users", "",
+		func(size int64) (int64, int64) { return 16, 16 * size })
+	Feeds          = newKind("feeds", "change feeds", "--changes-clients", func(size int64) (int64, int64) { return 4, 16 * size })
+	Exports        = newKind("exports", "backups and dumps", "", func(size int64) (int64, int64) { return 1, size })
+	Sessions       = newKind("sessions", "sessions", "limit sessions", func(size int64) (int64, int64) { return 16, size / 8 })
+	TemporarySpace = newKind("temporary space", "bytes of temporary files", "--temp-max-bytes",
 		func(size int64) (int64, int64) { return size / 16, size / 4 })
 )
 

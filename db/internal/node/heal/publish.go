@@ -24,13 +24,13 @@ func (hl *Healer) publishHealings() {
 		e := incident.Event{
 			Kind: incident.Healing, Key: fmt.Sprint(hl.self.Node, in.Database, in.Found, in.Time.Unix()),
 			Node: hl.cluster.MemberName(hl.self.Node), Time: in.Time,
-			Text:   fmt.Sprintf("has healed its %s copy of the database %s: %.300s", in.Kind, in.Name, in.Reason),
+			Text:   fmt.Sprintf("has repaired its %s copy of the database %s: %.300s", in.Kind, in.Name, in.Reason),
 			Remedy: "check its disk",
 		}
 		if in.Acknowledged {
 			e.Kind = incident.WrongResults
 			e.Text = fmt.Sprintf("had acknowledged writes to %s with other results than the majority", in.Name)
-			e.Remedy = "its copy is healed; check what applications did with results from before that time"
+			e.Remedy = "its copy is repaired; check what applications did with results from before that time"
 		}
 		hl.incidents.Record(e)
 	}

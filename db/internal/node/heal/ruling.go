@@ -147,7 +147,7 @@ func (r ruling) donors(d Decision) []raft.ID {
 
 // disputeRemedy tells an operator how to choose a copy.
 const disputeRemedy = "start all voters; if that does not decide it, compare a `rsqld backup --local` of each " +
-	"node, `rsqld demote` those with wrong rows, and promote them again when they have healed"
+	"node, `rsqld demote` those with wrong rows, and promote them again when they are repaired"
 
 // Refusal returns the error for requests to a database whose results differ without a possible majority, or nil.
 func (h *History) Refusal(id model.DatabaseID) error {

@@ -39,7 +39,7 @@ func (k *Keeper) Release(bytes int64) {
 	}
 	for _, kept := range chosen {
 		files.RemoveDatabase(k.Dir.File(kept))
-		k.Log.Warn("deleted a replaced database to make room; a consistency check has confirmed its healing",
+		k.Log.Warn("deleted a replaced database to make room; a consistency check has confirmed its repair",
 			"node", k.Self, "file", k.Dir.File(kept))
 	}
 	k.History.change(func(r *records) {

@@ -69,7 +69,7 @@ func (t *tally) refusal() *fault.Error {
 		case !t.members.Voter(id):
 		case t.differs(id):
 			harm = fault.Denied("the write has changed nothing, because the nodes %d and %d have different "+
-				"results for it: `rsqld verify` finds and heals a wrong copy", t.leader, id)
+				"results for it: `rsqld verify` finds and repairs a wrong copy", t.leader, id)
 		case r.Filled:
 			harm = fault.FromEngine(files.ErrTrialSpace)
 			harm.Message = fmt.Sprintf("%snode %d: %s", fault.FullText, id, r.Failure)

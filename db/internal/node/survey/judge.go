@@ -152,7 +152,7 @@ func (v *View) comparisonWarnings() []control.Warning {
 	switch c := v.Comparison; {
 	case c.Result == "differs":
 		return Differs.Warn("at the last comparison, "+c.Text,
-			"such a node heals if a majority agrees: check its disk, and compare again with `rsqld verify`")
+			"such a node is repaired if a majority agrees: check its disk, and compare again with `rsqld verify`")
 	case c.Result == "incomplete":
 		return NotCompared.Warn("the last comparison is incomplete: "+c.Text,
 			"it is repeated when all members are connected; `rsqld verify` shows what prevents it")
