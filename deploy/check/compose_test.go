@@ -63,7 +63,13 @@ func TestComposeApplication(t *testing.T) {
 	if nodes := strings.Join(compose(t).ServiceNames(), ","); !slices.Contains(services["proxy"].Command, nodes) {
 		t.Errorf("the proxy has the command %q, and the nodes are %s", services["proxy"].Command, nodes)
 	}
-	if shop := services["shop"]; shop.NetworkMode != "service:proxy" || len(shop.Ports) > 0 {
-		t.Errorf("the application has the network %q and the ports %v", shop.NetworkMode, shop.Ports)
+	// A container that restarts gets a new network, so neither of the two may own the one that they share.
+	for _, name := range []string{"proxy", "shop"} {
+		if s := services[name]; s.NetworkMode != "service:network" || len(s.Ports) > 0 {
+			t.Errorf("%s has the network %q and the ports %v", name, s.NetworkMode, s.Ports)
+		}
+	}
+	if len(services["network"].Ports) == 0 {
+		t.Error("the owner of the network publishes no port")
 	}
 }
