@@ -26,6 +26,8 @@ jobs:
         with:
           go-version: stable
           cache: false # a release contains nothing that another workflow has compiled
+      - name: Allow user namespaces, in which buildah builds the image
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - uses: mamba-org/setup-micromamba@v2 # .ci/install takes goreleaser from conda-forge
       - run: .ci/install packages # the image has buildah and rpm
       - run: PATH="$PWD/bin/tools/bin:$PATH" make release
