@@ -29,7 +29,7 @@ func TestInstances(t *testing.T) {
 	var handlers [instances]http.Handler
 	together(t, instances, func(i int) error {
 		connector, err := driver.NewConnector(driver.Config{
-			Addresses:  []string{cluster.Address(i), cluster.Address((i + 1) % instances)},
+			Addresses:  []string{cluster.Address(i + 1), cluster.Address((i+1)%instances + 1)},
 			Credential: cluster.Credential(), Level: driver.LevelLinearizable,
 		})
 		if err != nil {
