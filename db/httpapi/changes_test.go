@@ -26,7 +26,7 @@ func TestChanges(t *testing.T) {
 	s.expect("GET", "/v1/changes?from=1000000", bearer(token), http.StatusGone, "the newest log entry is")
 	s.expect("GET", "/v1/changes?from=1", bearer(token), http.StatusGone, `"code":"GONE","index":`)
 
-	stream := s.stream("/v1/changes?tables=T,u", token)
+	stream := s.stream("/v1/changes?tables=u&tables=v,+T", token)
 	s.expect("GET", "/v1/changes", bearer(token), http.StatusTooManyRequests, "--changes-clients")
 	var index uint64
 	for _, sql := range []string{"create table t(id integer primary key, a)", "create table other(a)", "insert into other values(1)",

@@ -226,13 +226,35 @@ const maxDumpPatterns = 64
 // dump implements the verb that sends the database as SQL text. Its arguments are the level and patterns of table
 // names.
 func (c *caller) dump(ctx context.Context, id uint64, args []string) *sqlpb.ServerFrame {
-	return c.export(ctx, id, args, "dump", c.session.Engine().Copy, func(x *export) error {
-		return x.sendScript(ctx, args[min(len(args), 1):])
-	})
+	patterns := args[min(len(args), 1):]
+	var unmatched []string
+	take := func(ctx context.Context, progress func(engine.BackupState)) (*engine.Backup, error) {
+		copied, err := c.session.Engine().Copy(ctx, progress)
+		if err != nil || len(patterns) == 0 {
+			return copied, err
+		}
+		conn, err := copied.Open()
+		if err == nil {
+			unmatched, err = dump.Unmatched(conn, patterns)
+			err = errors.Join(err, conn.Close())
+		}
+		if err != nil {
+			return nil, errors.Join(err, engine.Discard(copied))
+		}
+		copied.Warnings = append(copied.Warnings, unmatched...)
+		return copied, nil
+	}
+	return c.export(ctx, id, args, "dump", take, func(x *export) error { return x.sendScript(ctx, patterns, unmatched) })
 }
 
-// sendScript sends the SQL text of the copy while it is generated.
-func (x *export) sendScript(ctx context.Context, tables []string) error {
+// sendScript sends the SQL text of the copy while it is generated. The warnings become comments, because a download
+// over HTTP has no other place for them.
+func (x *export) sendScript(ctx context.Context, tables, warnings []string) error {
+	ad := x.caller.admin
+	comment := fmt.Sprintf("rsqld %s: cluster %s as of index %d", ad.version, ad.self.Cluster, x.copied.Index)
+	for _, warning := range warnings {
+		comment += "\n-- warning: " + warning
+	}
 	conn, err := x.copied.Open()
 	if err != nil {
 		return err
@@ -243,8 +265,7 @@ func (x *export) sendScript(ctx context.Context, tables []string) error {
 	written := make(chan error, 1)
 	go func() {
 		err := x.caller.session.RecoverPanic(func() error {
-			return dump.Write(ctx, conn, writer, dump.Options{Tables: tables,
-				Comment: fmt.Sprintf("rsqld %s: cluster %s as of index %d", x.caller.admin.version, x.caller.admin.self.Cluster, x.copied.Index)})
+			return dump.Write(ctx, conn, writer, dump.Options{Tables: tables, Comment: comment})
 		})
 		writer.CloseWithError(err)
 		written <- err

@@ -141,6 +141,8 @@ type feed struct {
 	// pending is an event that was not sent, because it is not known whether it is the last one of its entry.
 	pending changes.Event
 	row     []byte
+	// sentAt is the time of the last event or position. Changes of other tables must not delay the next position.
+	sentAt time.Time
 }
 
 // errNoChanges ends a wait for changes.
@@ -181,7 +183,7 @@ func (f *feed) next(ctx context.Context, reader *changes.Reader) (changes.Frame,
 	if err := f.out.Flush(true); err != nil {
 		return changes.Frame{}, err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, changesInterval, errNoChanges)
+	ctx, cancel := context.WithDeadlineCause(ctx, f.sentAt.Add(changesInterval), errNoChanges)
 	defer cancel()
 	return reader.Next(ctx)
 }
@@ -229,7 +231,7 @@ func (f *feed) addRestore(ctx context.Context, event changes.Event) error {
 // add makes an event the pending one, and sends the previous one.
 func (f *feed) add(ctx context.Context, event changes.Event) error {
 	err := f.sendPending(ctx, event.Index != f.pending.Index)
-	f.pending = event
+	f.pending, f.sentAt = event, time.Now()
 	return err
 }
 
@@ -272,6 +274,7 @@ func (f *feed) load(ctx context.Context, event changes.Event, use func(packed []
 }
 
 func (f *feed) sendPosition(index uint64) error {
+	f.sentAt = time.Now()
 	return f.out.SendRow(int64(index), "position", nil, nil, nil, nil, nil, nil, int64(1))
 }
 
