@@ -14,8 +14,9 @@ import (
 type closing struct {
 	// abandons reports that the pipeline does not end a transaction that an earlier one has begun, and that may write.
 	abandons bool
-	// dropsWrites reports that the pipeline writes in a transaction that its SAVEPOINT begins, and does not end it.
-	dropsWrites bool
+	// dropsSavepoint reports that the pipeline does not end the transaction of its SAVEPOINT, although that has writes,
+	// or the client is one that asks for the state and so continues with the same connection.
+	dropsSavepoint bool
 	// last is the last request that executes statements, or nil if the stream stays open.
 	last *request
 	// report is the request before "close", or nil. Clients take its state for that of their next request.
@@ -41,7 +42,8 @@ func closingOf(s *stream, o outline) (c closing) {
 	c.commits = (s.inTransaction() || s.lost != nil) &&
 		len(o) == 3 && o[0].Type == "batch" && o[1].Type == "get_autocommit" && o.onlyCommits()
 	tx := s.conn.TxInfo()
-	c.dropsWrites = leavesSavepoint(tx.Nesting, o.statementsWith(s.sql))
+	leaves, hasWrites := leavesSavepoint(tx.Nesting, o.statementsWith(s.sql))
+	c.dropsSavepoint = leaves && (hasWrites || c.report != nil && c.report.Type == "get_autocommit")
 	if !tx.Nesting.Open() || tx.ReadOnly {
 		return c
 	}
@@ -54,9 +56,9 @@ func closingOf(s *stream, o outline) (c closing) {
 	return c
 }
 
-// leavesSavepoint reports whether statements leave writes in a transaction that SAVEPOINT has begun. The client for Rust
+// leavesSavepoint reports whether statements leave a transaction open that SAVEPOINT has begun. The client for Rust
 // does not know that it begins one. It keeps its stream after BEGIN, so a client that closes one then wants a rollback.
-func leavesSavepoint(nesting sqltext.Nesting, statements iter.Seq[string]) (hasWrites bool) {
+func leavesSavepoint(nesting sqltext.Nesting, statements iter.Seq[string]) (leaves, hasWrites bool) {
 	var empty sqltext.Nesting // as it was before the first write
 	for statement := range statements {
 		wasOpen := nesting.Open()
@@ -68,8 +70,8 @@ func leavesSavepoint(nesting sqltext.Nesting, statements iter.Seq[string]) (hasW
 			hasWrites = true
 		}
 	}
-	_, isSavepoint := nesting.Outermost()
-	return hasWrites && isSavepoint
+	_, leaves = nesting.Outermost()
+	return leaves, hasWrites
 }
 
 // checkClosing returns the error of a step whose success would make the client continue a transaction that has ended.
@@ -79,7 +81,7 @@ func (r *run) checkClosing(i int) *failure {
 		return &failure{Code: codeInput, Message: "the client closes its stream with this statement, so the " +
 			"transaction is rolled back: prepare the statements of a transaction after its BEGIN, and turn off a " +
 			"cache of statements (in TypeORM with statementCacheSize: 0)"}
-	case r.closing.dropsWrites && r.mayBegin() && sqltext.First(r.steps[i].sql).Is("savepoint"):
+	case r.closing.dropsSavepoint && r.mayBegin() && sqltext.First(r.steps[i].sql).Is("savepoint"):
 		r.stream.tx.unbegun = &failure{Code: codeInput, Message: "the client closes its stream before the RELEASE of " +
 			"this savepoint, so its writes would be rolled back: send BEGIN first, or the RELEASE in the same request"}
 		return r.stream.tx.unbegun

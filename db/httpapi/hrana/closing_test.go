@@ -13,6 +13,10 @@ func TestClosedTransaction(t *testing.T) {
 	const insert = "insert into t values(1)"
 	withServers(t, 1, func(t *testing.T, s *servers) {
 		s.pipeline(t, 1, executeBody("create table t(a)"))
+		s.pipeline(t, 1, executeBody("savepoint s", insert)).expect(t, http.StatusOK, "closes its stream")
+		if a := s.pipeline(t, 1, executeBody("savepoint s", insert, "rollback to s")); strings.Contains(a.body, "error") {
+			t.Errorf("a dry run: %s", a.body)
+		}
 		for _, test := range []struct {
 			earlier, last  string
 			failures, rows int
@@ -25,7 +29,7 @@ func TestClosedTransaction(t *testing.T) {
 			{"select 1", "savepoint s", 1, 0},
 			{"begin", insert + ";commit;begin immediate", 1, 1},
 			{"select 1", "savepoint s;" + insert, 2, 0},
-			{"select 1", "savepoint s;" + insert + ";rollback to s", 0, 0},
+			{"select 1", "savepoint s;" + insert + ";rollback to s", 3, 0},
 			{"select 1", "savepoint s;" + insert + ";release s", 0, 1},
 			{"begin", insert + ";commit", 0, 1},
 			{"begin", insert + ";rollback", 0, 0},
