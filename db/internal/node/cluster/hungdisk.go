@@ -2,8 +2,10 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -13,6 +15,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/node/task"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // A node whose disk hangs still answers heartbeats and pings, so only the node itself can notice that. It then yields:
@@ -32,7 +35,7 @@ const (
 	hangStep = 250 * time.Millisecond
 	idleStep = time.Second
 	// yieldTime is how long the message of a member that yields is valid.
-	yieldTime = time.Second
+	yieldTime = hangTime
 )
 
 // DiskRow is the answer to the verb disk. A disk is slow from half of the time after which it hangs.
@@ -43,7 +46,7 @@ type DiskRow struct {
 
 // hungDisks is what a node knows about its own disk, and those of the members.
 type hungDisks struct {
-	yields atomic.Bool
+	yields, isProbing atomic.Bool
 
 	mu     sync.Mutex // guards the fields below
 	own    DiskRow
@@ -71,6 +74,7 @@ func (s *stopwatch) observe(now engine.FileProgress) time.Duration {
 // WatchDisk observes the log and the databases until ctx ends. It calls changed when the result of Yields changes.
 func (cl *Cluster) WatchDisk(ctx context.Context, logger *slog.Logger, changed func()) {
 	var log, reads, bulk stopwatch
+	isApproved := false // by the last answers of the voters, during which the operation may have ended
 	for {
 		status := cl.replica.Status()
 		read, other := cl.databases.ObserveFiles()
@@ -83,8 +87,7 @@ func (cl *Cluster) WatchDisk(ctx context.Context, logger *slog.Logger, changed f
 		}
 		limit := max(hangTime, hangTimeouts*cl.replica.ElectionTimeout())
 		cl.hung.note(what, waited, limit)
-		// The voters are asked again although the answer no longer matters, because that renews the message.
-		yields := waited >= limit && (shouldYield(cl.askDisks(ctx), waited >= bulkFactor*limit) || cl.Yields())
+		yields := waited >= limit && (isApproved || cl.Yields())
 		if cl.hung.yields.Swap(yields) != yields {
 			if changed(); yields {
 				logger.Warn("the disk hangs: other nodes take over", "node", cl.self.Node, "waiting", what)
@@ -92,6 +95,7 @@ func (cl *Cluster) WatchDisk(ctx context.Context, logger *slog.Logger, changed f
 				logger.Info("the disk answers again", "node", cl.self.Node)
 			}
 		}
+		isApproved = waited >= limit && shouldYield(cl.askDisks(ctx), waited >= bulkFactor*limit)
 		pause := transport.UntilNext(idleStep)
 		if stored.Waits || read.Waits || other.Waits {
 			pause = hangStep
@@ -115,54 +119,70 @@ func (h *hungDisks) note(what string, waited, limit time.Duration) {
 	}
 }
 
-// shouldYield reports whether the other voters would serve better than a node whose disk hangs. At first, most of them
-// must have had no slow operation lately. If the hang is long, one whose disk answers now is enough.
-func shouldYield(others []DiskRow, isLong bool) bool {
-	steady := 0
-	for _, disk := range others {
-		if isLong && !disk.IsSlow {
-			return true
-		}
-		if !disk.WasSlow {
-			steady++
+// shouldYield reports whether the voters can do without a node whose disk hangs, and which cannot even store a vote. A
+// majority must have disks that answer. Unless the hang is long, they must also have had no slow operation lately.
+func shouldYield(voters []DiskRow, isLong bool) bool {
+	able := 0
+	for _, disk := range voters {
+		if !disk.IsSlow && (isLong || !disk.WasSlow) {
+			able++
 		}
 	}
-	return 2*steady > len(others)
+	return 2*able > len(voters)
 }
 
-// askDisks returns the answers of the other voters that are connected. A voter that gives none, such as one before
-// 0.8.0, may be slow.
+// askDisks returns the state of each voter's disk, and tells the voters whether this node yields.
 func (cl *Cluster) askDisks(ctx context.Context) []DiskRow {
-	ctx, cancel := context.WithTimeout(ctx, cl.AnswerTimeout(QueryTimeout))
+	ctx, cancel := context.WithTimeout(ctx, cl.AnswerTimeout(hangTime/2))
 	defer cancel()
 	voters := cl.replica.Status().Configuration.Voters
-	answers, asked := make(chan DiskRow, len(voters)), 0
-	for _, id := range voters {
-		if id == cl.self.Node || !cl.endpoint.Connected(id) {
+	disks := make([]DiskRow, len(voters))
+	var asking sync.WaitGroup
+	for i, id := range voters {
+		if disks[i].IsSlow = true; id == cl.self.Node || !cl.endpoint.Connected(id) {
 			continue
 		}
-		asked++
-		go func() {
+		asking.Go(func() {
 			disk, failed := QueryOne[DiskRow](ctx, cl, id, "disk", strconv.FormatBool(cl.Yields()))
-			disk.WasSlow = disk.WasSlow || failed != nil
-			answers <- disk
-		}()
+			if failed == nil {
+				disks[i] = disk
+			} else if failed.Class == sqlpb.Class_CLASS_PROTOCOL { // a voter before 0.8.0 does not know the verb
+				disks[i] = DiskRow{WasSlow: true}
+			}
+		})
 	}
-	disks := make([]DiskRow, asked)
-	for i := range disks {
-		disks[i] = <-answers
-	}
+	asking.Wait()
 	return disks
 }
 
-// AnswerDisk answers the verb disk of a member, which says whether it yields.
+// AnswerDisk answers the verb disk of a member, which says whether it yields. An idle disk proves nothing, so this node
+// first syncs a file. If that fails or the last attempt still runs, it could not take over.
 func (cl *Cluster) AnswerDisk(from raft.ID, yields bool) DiskRow {
-	cl.hung.mu.Lock()
-	defer cl.hung.mu.Unlock()
+	h := &cl.hung
+	h.mu.Lock()
+	own := h.own
 	if yields {
-		cl.hung.yieldedAt[from] = time.Now()
+		h.yieldedAt[from] = time.Now()
 	}
-	return cl.hung.own
+	h.mu.Unlock()
+	if yields || own.IsSlow {
+		return own
+	}
+	if own.IsSlow = h.isProbing.Swap(true); !own.IsSlow {
+		own.IsSlow = syncProbe(engine.DiskOf(cl.databases).TempDir()) != nil
+		h.isProbing.Store(false)
+	}
+	return own
+}
+
+// syncProbe writes and syncs a temporary file.
+func syncProbe(dir string) error {
+	file, err := os.CreateTemp(dir, "probe-")
+	if err != nil {
+		return err
+	}
+	_, err = file.Write([]byte{0})
+	return errors.Join(err, file.Sync(), file.Close(), os.Remove(file.Name()))
 }
 
 // HasYielded reports whether another member says that its clients should leave it.

@@ -14,11 +14,13 @@ func TestShouldYield(t *testing.T) {
 	}{
 		"a lone node":             {nil, false, false},
 		"healthy voters":          {[]DiskRow{steady, steady}, true, true},
+		"a voter is down":         {[]DiskRow{steady, {IsSlow: true}}, false, false},
 		"a shared disk":           {[]DiskRow{slow, slow}, false, false},
 		"the last leader hung":    {[]DiskRow{recovered, steady}, false, true},
 		"one more of five voters": {[]DiskRow{slow, steady, steady, steady}, true, true},
 	} {
-		if shouldYield(test.others, false) != test.atOnce || shouldYield(test.others, true) != test.atLast {
+		voters := append(test.others, slow)
+		if shouldYield(voters, false) != test.atOnce || shouldYield(voters, true) != test.atLast {
 			t.Errorf("%s: want %+v", name, test)
 		}
 	}
