@@ -107,7 +107,7 @@ func (s *Shell) dropDatabase(ctx context.Context, c Client, o Database) error {
 	if denied, is := errors.AsType[*driver.Error](err); is && denied.Class == driver.ClassDenied {
 		renamed := *denied
 		renamed.Message = "access denied: to drop a database, a user needs the role admin and must not be " +
-			"database-scoped"
+			"bound to a database"
 		return &renamed
 	}
 	if err != nil {
