@@ -32,7 +32,6 @@ func TestService(t *testing.T) {
 		"1_once.sql": {Data: []byte(serviceBlocks(s, "sql")[0])},
 		"2_tables.sql": {Data: []byte(up + `CREATE TABLE IF NOT EXISTS orders(id TEXT PRIMARY KEY);
 			CREATE TABLE IF NOT EXISTS product AS SELECT 1 AS id, 10 AS price, 100 AS stock;`)},
-		"3_cents.sql": {Data: []byte(up + "UPDATE product SET price = price * 100;")},
 	}
 	var pools [3]*sql.DB
 	var orms [3]*gorm.DB
@@ -44,6 +43,10 @@ func TestService(t *testing.T) {
 		s.check(err)
 		pools[i], orms[i] = db, orm
 	}
+
+	// In an empty database, goose's race for its own table would delay all instances but one.
+	s.check(migrateOnce(t.Context(), pools[0], files))
+	files["3_cents.sql"] = &fstest.MapFile{Data: []byte(up + "UPDATE product SET price = price * 100;")}
 
 	var instances sync.WaitGroup
 	var receipts atomic.Int64
