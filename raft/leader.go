@@ -61,6 +61,8 @@ type peer struct {
 	// snapshotAfter is the earliest tick for the next snapshot. The current snapshot covers at least snapshotFrom.
 	snapshotAfter uint64
 	snapshotFrom  Index
+	// sending reports that a SendSnapshot has no result yet. The peer's own answer can end tracker.Snapshot earlier.
+	sending bool
 	// snapshots counts the snapshots that the peer has installed since it last caught up with the log.
 	snapshots int
 	// lowest reports whether the oldest entry in the log was probed and no acknowledgement has arrived since.

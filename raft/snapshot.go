@@ -56,6 +56,10 @@ func (n *Node) offerSnapshot(p *peer) {
 	if !n.config.Snapshots || p.progress.State() != tracker.Stranded || n.now < p.snapshotAfter || !n.alive(p) {
 		return
 	}
+	if p.sending { // the peer would refuse a second transfer, and the result of the first would be taken for it
+		return
+	}
+	p.sending = true
 	p.progress.Snapshot()
 	n.out.snapshots = append(n.out.snapshots, SendSnapshot{To: p.id})
 }
@@ -64,10 +68,14 @@ func (n *Node) offerSnapshot(p *peer) {
 // a newer state. The leader then probes the peer, because the peer's own answer may be lost or late.
 func (n *Node) SnapshotSent(to ID, ok bool) {
 	p := n.peer(to)
-	if p != nil && ok {
+	if p == nil {
+		return
+	}
+	p.sending = false
+	if ok {
 		p.snapshots++
 	}
-	if p == nil || p.progress.State() != tracker.Snapshot {
+	if p.progress.State() != tracker.Snapshot {
 		return
 	}
 	p.lowest, p.appendDue = false, true

@@ -69,3 +69,31 @@ func TestNewNodeGetsSnapshot(t *testing.T) {
 		})
 	}
 }
+
+// A peer acknowledges a snapshot that the log no longer continues, before the driver reports the end of the transfer.
+// The next transfer waits for that report.
+func TestOneTransferAtATime(t *testing.T) {
+	cl, m := lead(t, voters(1, 2, 3), HardState{Term: 1}, 1, 1, 1, 1)
+	run(cl)
+	n, fromPeer := m.node, Envelope{3, 1, 2}
+	last := n.log.last.Index
+	step(t, m, AppendAck{Envelope: Envelope{2, 1, 2}, Match: last})
+	run(cl)
+	wantTransfers := func(want int) {
+		t.Helper()
+		n.Tick()
+		if got := n.Ready().Snapshot; len(got) != want {
+			t.Fatalf("the transfers %v begin, want %d", got, want)
+		}
+	}
+	n.config.Snapshots, n.config.MaxReplay = true, 3
+	step(t, m, AppendAck{Envelope: fromPeer, Rejected: true, Prev: last - 1, Hint: EntryID{1, 1}})
+	wantTransfers(1)
+	base := n.Compact(last - 1)
+	step(t, m, AppendAck{Envelope: fromPeer, Match: 2})
+	wantTransfers(0)
+	step(t, m, AppendAck{Envelope: fromPeer, Rejected: true, Prev: base, Hint: EntryID{1, 2}})
+	wantTransfers(0)
+	n.SnapshotSent(3, true)
+	wantTransfers(1)
+}

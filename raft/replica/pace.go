@@ -22,6 +22,7 @@ const (
 type snapshotTransfer struct {
 	started  time.Time     // start of the current transfer, or zero
 	previous time.Duration // duration of the previous transfer
+	count    int           // PeerStatus.Snapshots at the start
 }
 
 // Pace limits the rate of proposals during a transfer. It is called once per tick. wait reports whether proposals must
@@ -35,11 +36,12 @@ func (r *Retention) Pace(now time.Time, status *raft.Status) (wait bool, late ra
 			r.transfers[peer.ID] = t
 		}
 		paced := peer.Snapshots >= pacedAfter
-		switch sending := peer.State == "snapshot"; {
-		case !sending && !t.started.IsZero():
+		sending := peer.State == "snapshot"
+		if !t.started.IsZero() && (!sending || peer.Snapshots > t.count) { // the next one can begin within a tick
 			t.previous, t.started = now.Sub(t.started), time.Time{}
-		case sending && t.started.IsZero():
-			t.started = now
+		}
+		if sending && t.started.IsZero() {
+			t.started, t.count = now, peer.Snapshots
 			if paced {
 				late = peer.ID
 			}

@@ -74,6 +74,7 @@ func (s *snapshotSender) send(to raft.ID) (err error) {
 	case <-s.ctx.Done():
 		return s.ctx.Err()
 	}
+	s.replica.handler.log.Info("preparing a snapshot for a peer", "peer", uint64(to))
 	snapshot, err := s.cache.acquire(s.ctx, func() raft.Index { return s.replica.status.Load().First })
 	if err != nil {
 		return err
