@@ -9,7 +9,8 @@ const minWindow, maxWindow = 4 << 10, 256 << 10
 //
 // SQLite walks one tree at a time, forwards or backwards. If the pages of many trees are interleaved, large reads would
 // fetch the whole file for each tree. So they must be earned: each page that SQLite takes permits the reading of a page
-// and a third. A tree without gaps then gets windows of maxWindow, and a scattered one little more than its own pages.
+// and a third. Requests cost time too, so a large window is free once it has saved enough of them. One of a few trees
+// then gets windows of maxWindow, and a scattered one little more than its own pages.
 //
 // Windows are never renewed: the caller must ignore pages that change.
 type readAhead struct {
@@ -21,6 +22,10 @@ type readAhead struct {
 	credit int64
 }
 
+// breakEven is the part of a large window that costs as much in single pages as the whole in one request. A cloud
+// volume transfers 8 to 30 pages in the time that it charges for a request.
+const breakEven = maxWindow / 8
+
 // maxCredit is what a walk may waste when its tree becomes scattered.
 const maxCredit = 4 * maxWindow
 
@@ -28,6 +33,8 @@ const maxCredit = 4 * maxWindow
 type window struct {
 	start   int64
 	content []byte
+	// taken is the number of bytes that it has served.
+	taken int
 }
 
 func newWindow(size int) window {
@@ -51,6 +58,10 @@ func (r *readAhead) read(to []byte, offset int64) (int, error) {
 		return 0, err
 	}
 	n := copy(to, w.content[offset-w.start:])
+	if w != &r.small && w.taken < breakEven && w.taken+n >= breakEven {
+		r.credit += maxWindow
+	}
+	w.taken += n
 	r.credit = min(r.credit+int64(n+n/3), maxCredit)
 	return n, nil
 }
@@ -75,6 +86,6 @@ func (r *readAhead) load(w *window, offset int64) error {
 	size := int64(cap(w.content))
 	w.start, r.credit = offset-offset%size, max(r.credit-size, 0)
 	n, err := r.readAt(w.content[:size], w.start)
-	w.content = w.content[:n]
+	w.content, w.taken = w.content[:n], 0
 	return err
 }

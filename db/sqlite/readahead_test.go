@@ -9,12 +9,13 @@ import (
 	"testing"
 )
 
-// A pass over all tables reads a file about once, and a table without gaps in large parts.
+// A pass over all tables reads a few of them in large parts, and the file about once if they are many.
 func TestReadAheadCost(t *testing.T) {
-	for _, test := range []struct{ tables, rowBytes, leastRead int }{
-		{1, 900, 100 << 10},
-		{1, 20000, 40 << 10}, // the second pass of the check omits the overflow pages
-		{2, 900, minWindow}, {30, 900, minWindow}, {30, 20000, minWindow},
+	for _, test := range []struct{ tables, rowBytes, leastRead, mostPercent int }{
+		{1, 900, 100 << 10, 150},
+		{1, 20000, 40 << 10, 150},                          // the second pass of the check omits the overflow pages
+		{2, 900, 100 << 10, 250}, {5, 900, 100 << 10, 550}, // once for each table, which is cheaper than single pages
+		{30, 900, minWindow, 150}, {30, 20000, minWindow, 150},
 	} {
 		path := tempFile(t)
 		writer := mustOpen(t, path, WriterOptions(NewClock()))
@@ -48,7 +49,8 @@ func TestReadAheadCost(t *testing.T) {
 			}
 			mustExec(t, c, walk)
 			t.Logf("%+v, %.18s: %d %% of the file in %d reads", test, walk, 100*total/len(file), requests)
-			if total < len(file)*9/10 || total > passes*len(file)*3/2 || total < requests*test.leastRead {
+			if total < len(file)*9/10 || total > passes*len(file)/100*test.mostPercent ||
+				total < requests*test.leastRead {
 				t.Fail()
 			}
 		}
