@@ -226,6 +226,25 @@ func TestIncompleteCheck(t *testing.T) {
 	})
 }
 
+// An incomplete check is not repeated before its interval while the member is still away.
+func TestAbsentMemberCausesNoChecks(t *testing.T) {
+	t.Parallel()
+	withInvoices(t, "stopped node", Options{}, func(v *invoices) {
+		v.Node(3).Stop()
+		v.verify()
+		checksAfter := func(passed time.Duration) int {
+			v.Node(1).SetClock(passed)
+			v.Node(2).SetClock(passed)
+			time.Sleep(10 * time.Second)
+			return strings.Count(v.History.String(), "compared the content of the nodes")
+		}
+		first, hours, day := checksAfter(0), checksAfter(2*time.Hour), checksAfter(25*time.Hour)
+		if hours != first || day == hours {
+			v.Errorf("the nodes have judged %d checks, %d after two hours, and %d after a day", first, hours, day)
+		}
+	})
+}
+
 // The warning about an unreadable database ends with its cause, although the checks have become rare by then.
 func TestCheckFollowsRepair(t *testing.T) {
 	t.Parallel()

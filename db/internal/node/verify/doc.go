@@ -6,7 +6,7 @@
 // # Schedule
 //
 // The leader begins a verification when the last one is older than the setting cluster.verify_interval. It retries an
-// incomplete one after an hour at the latest, unless the setting is off.
+// incomplete one after an hour at the latest, unless the setting is off or a member is not connected.
 //
 // A member has an open question after it has received a snapshot or a database from another one. It also has one if the
 // last verification did not find all nodes equal, and the cause may be gone: the members have changed, or a database

@@ -28,7 +28,7 @@ import (
 const (
 	// checkInterval is the interval at which a node checks whether a verification is due.
 	checkInterval = time.Second
-	// retryInterval is the longest time after which the leader repeats a verification that had no complete result.
+	// retryInterval is the longest time after which a leader that reaches all repeats an incomplete verification.
 	retryInterval = time.Hour
 	// firstRepeat is the time after which a member asks again if all were connected and not equal. Each further
 	// delay is four times as long, up to maxRepeats of them.
@@ -71,7 +71,7 @@ func (vf *Verifier) isDue(proposed time.Time) bool {
 	if interval == 0 || vf.now().Sub(proposed).Abs() < retry {
 		return false
 	}
-	if last.Result == Incomplete {
+	if last.Result == Incomplete && vf.reachesAll() { // otherwise all would read their files for the same result
 		interval = retry
 	}
 	return vf.now().Sub(last.Time).Abs() >= interval // the clock may have been wrong
