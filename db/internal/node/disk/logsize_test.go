@@ -23,6 +23,8 @@ func TestLogSizes(t *testing.T) {
 		{"the most that the node can afford", defaults,
 			LogFacts{Data: 900 * gib, IsMemberAway: true}, LogSizes{16 * gib, 16 * gib}},
 		{"the space is needed", defaults, LogFacts{Data: 100 * gib, IsYielding: true, IsMemberAway: true}, least},
+		{"a repair", fixed, LogFacts{Data: mib, IsRepairing: true}, LogSizes{gib, gib}},
+		{"a repair without space", defaults, LogFacts{IsYielding: true, IsRepairing: true}, least},
 		{"flags", fixed, LogFacts{Data: 100 * gib, IsMemberAway: true}, least},
 	} {
 		if got := c.policy.Sizes(c.facts); got != c.want {

@@ -142,7 +142,10 @@ func (k *Keeper) keep(rp files.Replacement) map[model.DatabaseID]string {
 	r, old, kept := k.History.current.Load(), maps.Clone(rp.Old), make(map[model.DatabaseID]string)
 	var bytes int64
 	for id, g := range old {
-		if g.Size() == 0 || r.openOf(id) == nil && (rp.Cause != files.BySnapshot || k.Trusts(model.DefaultID)) {
+		in := r.openOf(id)
+		// After a failed attempt, the node's own file is kept already, and the present one is the copy of a peer.
+		isRetry := rp.Cause == files.ByCopy && in != nil && in.Kept != "" && r.Origins[id].Source != 0
+		if g.Size() == 0 || isRetry || in == nil && (rp.Cause != files.BySnapshot || k.Trusts(model.DefaultID)) {
 			delete(old, id)
 		} else {
 			bytes += g.Size()
