@@ -44,6 +44,9 @@ func (pr *Progress) LacksEntries() bool {
 // catchUpText returns the progress of a node that is catching up: that of its snapshot, or else that of the log.
 func (pr *Progress) catchUpText() string {
 	percent, receiving := pr.endpoint.ReceivingSnapshot()
+	if !receiving && pr.replica.Status().Last.Index <= 1 { // entries would have arrived at once
+		return "catching up, 0 %, and waits for the leader to prepare a snapshot"
+	}
 	if !receiving {
 		percent = pr.freshness.percent(pr.replica.Applied())
 	}
