@@ -37,10 +37,14 @@ func (a archived) Entries(first, last raft.Index, maxBytes int) ([]raft.Entry, e
 }
 
 func (a archived) Snapshot() (raft.SnapshotReader, error) {
+	return a.SnapshotContext(context.Background())
+}
+
+func (a archived) SnapshotContext(ctx context.Context) (raft.SnapshotReader, error) {
 	if err := a.checkRepairs(); err != nil {
 		return nil, err
 	}
-	image, err := a.databases.Snapshot()
+	image, err := engine.SnapshotOf(ctx, a.databases)
 	if err != nil {
 		return nil, err
 	}

@@ -99,12 +99,12 @@ func (n *Node) transferLeadership(ctx context.Context) (led bool) {
 
 // closeParts stops the parts of the node. The endpoint is first, so that no new requests arrive.
 func (n *Node) closeParts() error {
+	if n.databases != nil { // the endpoint waits for the installation of a snapshot
+		defer time.AfterFunc(entryWait, n.databases.Halt).Stop()
+	}
 	var errs []error
 	if n.endpoint != nil {
 		errs = append(errs, n.endpoint.Close())
-	}
-	if n.databases != nil {
-		defer time.AfterFunc(entryWait, n.databases.Halt).Stop()
 	}
 	n.life.Wait()
 	if n.replica != nil {

@@ -237,7 +237,7 @@ func (k *keeper) uploadSnapshot(ctx context.Context, h *History) error {
 		return err
 	}
 	began := time.Now()
-	reader, err := k.config.Source.Snapshot()
+	reader, err := snapshotOf(ctx, k.config.Source)
 	if err != nil {
 		return err
 	}

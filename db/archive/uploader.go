@@ -28,8 +28,21 @@ type Source interface {
 	Executed() time.Duration
 	// Entries returns applied entries from first on, as [wal.WAL.Entries] does.
 	Entries(first, last raft.Index, maxBytes int) ([]raft.Entry, error)
-	// Snapshot returns a copy of all databases.
+	// Snapshot returns a copy of all databases. If the Source has a method SnapshotContext, with a context and the same
+	// results, that is called instead.
 	Snapshot() (raft.SnapshotReader, error)
+}
+
+// cancelableSource is a Source that can give up a snapshot, whose preparation reads all data.
+type cancelableSource interface {
+	SnapshotContext(context.Context) (raft.SnapshotReader, error)
+}
+
+func snapshotOf(ctx context.Context, s Source) (raft.SnapshotReader, error) {
+	if s, is := s.(cancelableSource); is {
+		return s.SnapshotContext(ctx)
+	}
+	return s.Snapshot()
 }
 
 // Config configures an Uploader. Store, Source, Cluster, Epoch and Program are required.

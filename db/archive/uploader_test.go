@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/rsqld/rsqld/raft"
 )
 
 // hooked is a Store that calls a function before each call, which fails with its error.
@@ -196,4 +198,28 @@ func TestFollower(t *testing.T) {
 			t.Errorf("a call waits for %v, and afterwards for %v: %v", waiting, f.Status().Waiting, err)
 		}
 	})
+}
+
+// endless is a Source whose snapshots are never ready.
+type endless struct {
+	Source
+	begun func()
+}
+
+func (e endless) SnapshotContext(ctx context.Context) (raft.SnapshotReader, error) {
+	e.begun()
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+// A node that stops does not wait for the snapshot that it has begun itself.
+func TestSecureEndsWithContext(t *testing.T) {
+	t.Parallel()
+	u := newTestUploader(newNode(t))
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	u.config.Source = endless{u.config.Source, cancel}
+	if err := u.Secure(ctx); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v", err)
+	}
 }

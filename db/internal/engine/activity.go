@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 )
 
@@ -21,6 +22,8 @@ type Work struct {
 	Stalled bool
 	// Late reports that the entry is a long write that a majority of the voters has executed before.
 	Late bool
+	// Checks reports that an entry has failed, and that the whole file is being searched for damage.
+	Checks bool
 }
 
 // activity observes the calls of Apply. A statement counts as alive unless it waits for a file.
@@ -28,6 +31,8 @@ type activity struct {
 	writer.Activity
 	// isLate is Work.Late.
 	isLate atomic.Bool
+	// checks counts the running calls of checkAfter.
+	checks atomic.Int32
 
 	mu sync.Mutex // guards the fields below
 	// began is the beginning of the running Apply, or zero. before is the result of steps at that time.
@@ -90,7 +95,10 @@ func (e *Engine) Applying() (_ Work, applies bool) {
 	if a.began.IsZero() {
 		return Work{}, false
 	}
-	return Work{Began: a.began, Steps: a.Steps() - a.before, Stalled: a.isStalled(), Late: a.isLate.Load()}, true
+	return Work{
+		Began: a.began, Steps: a.Steps() - a.before, Stalled: a.isStalled(), Late: a.isLate.Load(),
+		Checks: a.checks.Load() > 0,
+	}, true
 }
 
 // isStalled observes the counters, and reports whether they have not changed for stallTime. The caller holds a.mu.
@@ -111,8 +119,13 @@ func (s *Set) WritersProgress() bool {
 }
 
 // Halt interrupts the running entry before the Set is closed. Apply then fails with ErrClosed and stores nothing, so
-// that the next start executes the entry again.
-func (s *Set) Halt() { s.root.activity.Halted.Store(true) }
+// that the next start executes the entry again. Reads and all passes over whole files end too.
+func (s *Set) Halt() {
+	s.root.activity.Halted.Store(true)
+	for _, e := range append(s.loaded(), s.root) {
+		e.lifetime.Load().end(model.ErrClosed)
+	}
+}
 
 // CurrentSteps returns the steps of SQLite's virtual machine in the newest write or transaction of this database.
 func (e *Engine) CurrentSteps() int64 { return e.steps.Load() }

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"errors"
 	"slices"
 	"sync"
 
@@ -79,8 +78,8 @@ func (e *Engine) resolveDoubt(r *model.Result) error {
 	if e.config.ConfirmErrors && model.LoggedVerdicts.In(e.Execution()) {
 		return statementError{r.Err}
 	}
-	if err := e.checkStructure(e.lifetime.Load()); err != nil {
-		return errors.Join(r.Err, err)
+	if err := e.checkAfter(r.Err); err != nil {
+		return err
 	}
 	if e.config.ConfirmErrors && !e.doubts.note(r.Index, r.Extended) {
 		return &DoubtError{Index: r.Index, Extended: r.Extended, Err: r.Err, database: e.id}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash"
 	"sync/atomic"
+	"time"
 
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -176,11 +177,7 @@ func (h *contentHasher) hashTable(name, sql string) error {
 		if h.ctx.Err() != nil {
 			return context.Cause(h.ctx)
 		}
-		if err := h.limits.BeginTurn(h.ctx, share.User{}); err != nil {
-			return err
-		}
 		more, err = h.hashBatch(stmt)
-		h.limits.EndTurn(share.User{})
 		if err != nil {
 			return err
 		}
@@ -188,9 +185,21 @@ func (h *contentHasher) hashTable(name, sql string) error {
 	return nil
 }
 
-// hashBatch hashes the next rows. more is false after the last one.
+// hashBatch hashes the next rows in one turn. more is false after the last one. A row may wait for the disk for any
+// time, so a timer ends the turn, and that row is completed without one.
 func (h *contentHasher) hashBatch(stmt *sqlite.Stmt) (more bool, err error) {
-	for rows, bytes := 0, 0; rows < rowsPerTurn && bytes < bytesPerTurn; rows++ {
+	if err := h.limits.BeginTurn(h.ctx, share.User{}); err != nil {
+		return false, err
+	}
+	var isOver atomic.Bool
+	endTurn := func() {
+		if !isOver.Swap(true) {
+			h.limits.EndTurn(share.User{})
+		}
+	}
+	defer endTurn()
+	defer time.AfterFunc(timePerTurn, endTurn).Stop()
+	for rows, bytes := 0, 0; rows < rowsPerTurn && bytes < bytesPerTurn && !isOver.Load(); rows++ {
 		more, err = stmt.Step()
 		if err != nil || !more {
 			return false, err

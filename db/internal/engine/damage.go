@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -121,6 +122,19 @@ type finding struct {
 
 func (f *finding) holds(of *files.Generation) bool {
 	return f != nil && f.generation == of && time.Since(f.at) < findingTime
+}
+
+// checkAfter returns nil if the file is intact, although an entry has failed. No database gets its entries meanwhile,
+// so Work.Checks asks that another node leads and serves. An interrupted check proves nothing, so its error omits the
+// failure, which may look like damage.
+func (e *Engine) checkAfter(failure error) error {
+	e.activity.checks.Add(1)
+	defer e.activity.checks.Add(-1)
+	life := e.lifetime.Load()
+	if err := e.checkStructure(life); err != nil {
+		return cmp.Or(context.Cause(life), errors.Join(failure, err))
+	}
+	return nil
 }
 
 // checkFile is checkStructure for a caller that is not the applier. It also reads the disk, because the page cache may

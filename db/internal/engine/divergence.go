@@ -102,16 +102,16 @@ func (s *Set) retain(id model.DatabaseID, chain model.Chain, received files.Gene
 		return false, nil // the snapshot supplies it
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	own := sha256.New()
-	if f.State.Chain != chain || f.Upload != nil || f.WriteCopy(own) != nil {
-		return false, nil
+	own, life := sha256.New(), s.root.lifetime.Load()
+	if f.State.Chain != chain || f.Upload != nil || f.WriteCopy(life, own) != nil {
+		return false, context.Cause(life) // a stop is no reason to give up the file
 	}
-	other, _, err := files.HashFile(received.File())
+	other, _, err := files.HashFile(life, received.File())
 	switch {
 	case err != nil, other == [sha256.Size]byte(own.Sum(nil)):
 		return err == nil, err
-	case s.root.disk.MakeRoom("copy", f.Bytes) != nil, files.CheckPages(s.root.lifetime.Load(), f.Conn) != nil:
-		return false, nil
+	case s.root.disk.MakeRoom("copy", f.Bytes) != nil, files.CheckPages(life, f.Conn) != nil:
+		return false, context.Cause(life)
 	}
 	return true, s.carry(id, received)
 }

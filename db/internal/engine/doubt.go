@@ -52,8 +52,8 @@ type suspicion struct {
 // examine handles the doubtful error of a batch. It returns nil if the entries must be executed again.
 func (e *Engine) examine(batch []model.Entry, err error) error {
 	if model.Damaged(err) || isOfStatement(err) {
-		if damage := e.checkStructure(e.lifetime.Load()); damage != nil {
-			return errors.Join(err, damage)
+		if damage := e.checkAfter(err); damage != nil {
+			return damage
 		}
 	}
 	first, last := batch[0].ID.Index, batch[len(batch)-1].ID.Index

@@ -61,6 +61,8 @@ type Engine struct {
 	// intact is the last success of checkStructure, and dismissed that of DismissDamage.
 	intact, dismissed atomic.Pointer[finding]
 	expected          expectation
+	// isFreshCopy is set from the installation of a peer's copy until the next Repair.
+	isFreshCopy atomic.Bool
 	// isRepairing is set while a repair executes entries, which a quarantine does not prevent.
 	isRepairing atomic.Bool
 	// committed is the state after the last commit.
@@ -186,7 +188,7 @@ func (e *Engine) ID() model.DatabaseID { return e.id }
 func (e *Engine) Dropped() <-chan struct{} { return e.dropped }
 
 // A lifetime is the time in which connections to the database may be open. It ends with ErrClosed when the engine is
-// closed, and with the cause that Engine.alone receives. Then another one begins.
+// halted or closed, and with the cause that Engine.alone receives. Then another one begins.
 type lifetime struct {
 	context.Context
 	end context.CancelCauseFunc
@@ -196,7 +198,7 @@ type lifetime struct {
 func (e *Engine) begin() {
 	ctx, end := context.WithCancelCause(context.Background())
 	e.lifetime.Store(&lifetime{ctx, end})
-	if e.closed.Load() { // Close may have ended the previous one
+	if e.closed.Load() || e.activity.Halted.Load() { // Close or Halt may have ended the previous one
 		end(model.ErrClosed)
 	}
 }

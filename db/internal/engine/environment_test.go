@@ -248,7 +248,8 @@ func TestFailedSync(t *testing.T) {
 			t.Fatalf("no %v of %s has failed: %v", o.op, o.file, err)
 		}
 		content := func() string {
-			return fmt.Sprint(files.HashFile(e.file())) + fmt.Sprint(files.HashFile(e.file()+"-wal"))
+			return fmt.Sprint(files.HashFile(t.Context(), e.file())) +
+				fmt.Sprint(files.HashFile(t.Context(), e.file()+"-wal"))
 		}
 		before := content()
 		_, err = e.Query(t.Context(), model.SessionValues{}, "select * from t", nil, &rows{})

@@ -31,6 +31,9 @@ type repair struct {
 	began    files.Position
 	// isAlone reports that no other replica can have another result for an entry.
 	isAlone bool
+	// isChecked reports that the file has just come from a peer, which has checked it. The log would have to outlast
+	// another check, and the comparison that follows each copy reads it from this disk.
+	isChecked bool
 	// next is the next entry of the log. clock counts the age from the first one, and offset makes that the age of the
 	// cluster.
 	next   raft.Index
@@ -46,7 +49,7 @@ func (s *Set) Repair(ctx context.Context, id model.DatabaseID, isAlone bool) err
 	if err != nil || s.Outage(id) == nil {
 		return err
 	}
-	r := repair{set: s, engine: e, isAlone: isAlone}
+	r := repair{set: s, engine: e, isAlone: isAlone, isChecked: e.isFreshCopy.Swap(false)}
 	err = r.begin(ctx, func() error { return s.reload(e) })
 	if err == nil {
 		err = r.run(ctx, func() { s.outages.end(id) })
@@ -145,8 +148,10 @@ func (s *Set) reload(e *Engine) error {
 // run completes the file, and calls finish before any further entry is applied.
 func (r *repair) run(ctx context.Context, finish func()) error {
 	s, e := r.set, r.engine
-	if err := e.checkFile(ctx); err != nil {
-		return err
+	if !r.isChecked {
+		if err := e.checkFile(ctx); err != nil {
+			return err
+		}
 	}
 	r.next = s.copyPosition().NextAfter(e.id, e.Applied())
 	from := r.next

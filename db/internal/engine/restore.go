@@ -81,7 +81,7 @@ func (e *Engine) succeed(h *txn.Hold, g files.Generation, entry model.Entry, r *
 func (e *Engine) CheckUpload(ctx context.Context, u system.Upload) error {
 	next := e.generation.Load().Upload()
 	path := next.File()
-	sum, size, err := files.HashFile(path)
+	sum, size, err := files.HashFile(ctx, path)
 	if err != nil {
 		return err
 	}

@@ -145,7 +145,9 @@ func (in *IncomingCopy) Install(ctx context.Context, id model.DatabaseID) error 
 		return errors.Join(err, g.Remove(), g.Upload().Remove())
 	}
 	s.announce(files.ByCopy, s.Applied(), id)
-	return e.replaceFile(g, file)
+	err = e.replaceFile(g, file)
+	e.isFreshCopy.Store(err == nil)
+	return err
 }
 
 // replaceFile makes a complete generation the current one of a named database.
@@ -173,7 +175,7 @@ func (s *Set) carry(id model.DatabaseID, to files.Generation) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, in.Close()) }()
-	if err := errors.Join(f.WriteCopy(in), in.finish()); err != nil {
+	if err := errors.Join(f.WriteCopy(s.root.lifetime.Load(), in), in.finish()); err != nil {
 		return err
 	}
 	if err := in.moveTo(to); err != nil {

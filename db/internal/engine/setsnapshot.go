@@ -22,25 +22,29 @@ const errReplaced = files.ErrReplaced
 // Snapshot returns one image of all databases as of the same entry, see Engine.Snapshot. It begins between two batches
 // of entries. After a crash it may return ErrReplaying. The image lacks the named databases that are damaged, and says
 // so.
-func (s *Set) Snapshot() (raft.SnapshotReader, error) {
+func (s *Set) Snapshot() (raft.SnapshotReader, error) { return SnapshotOf(context.Background(), s) }
+
+// SnapshotOf is Set.Snapshot with a context, which ends the preparation and does not affect the image.
+func SnapshotOf(ctx context.Context, s *Set) (raft.SnapshotReader, error) {
 	for {
 		if !s.root.State().HasCatalog() {
-			if image, err := s.root.Snapshot(); !errors.Is(err, errNeedsSet) { // it may have got one meanwhile
+			if image, err := s.root.snapshot(ctx); !errors.Is(err, errNeedsSet) { // it may have got one meanwhile
 				return image, err
 			}
 		}
-		if image, err := s.snapshotAll(); image != nil || err != nil {
+		if image, err := s.snapshotAll(ctx); image != nil || err != nil {
 			return image, err
 		}
 	}
 }
 
 // snapshotAll returns an image with a position, or nil if the node has none.
-func (s *Set) snapshotAll() (raft.SnapshotReader, error) {
+func (s *Set) snapshotAll(ctx context.Context) (raft.SnapshotReader, error) {
 	root := s.root
 	root.connecting.RLock()
 	defer root.connecting.RUnlock()
-	life := root.lifetime.Load()
+	life, cancel := root.within(ctx)
+	defer cancel()
 	if err := cmp.Or(context.Cause(life), s.Quarantined(), root.Damage()); err != nil {
 		return nil, err
 	}
@@ -194,7 +198,7 @@ func (s *Set) install(g *files.Generation, meta raft.SnapshotMeta, content io.Re
 	if err != nil {
 		return in, err
 	}
-	in.position, err = g.Unpack(meta.Size)
+	in.position, err = g.Unpack(root.lifetime.Load(), meta.Size)
 	if err != nil {
 		return in, err
 	}

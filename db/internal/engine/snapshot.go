@@ -22,7 +22,9 @@ import (
 // copy. Reads and entries are executed meanwhile, and Config.ReaderTimeout does not apply. Snapshot returns an error if
 // the engine is closed meanwhile, or if a page is damaged. Reads of the image fail if the disk has no space for the
 // pages that have changed since.
-func (e *Engine) Snapshot() (raft.SnapshotReader, error) {
+func (e *Engine) Snapshot() (raft.SnapshotReader, error) { return e.snapshot(context.Background()) }
+
+func (e *Engine) snapshot(ctx context.Context) (raft.SnapshotReader, error) {
 	e.connecting.RLock()
 	defer e.connecting.RUnlock()
 	if e.closed.Load() {
@@ -44,7 +46,9 @@ func (e *Engine) Snapshot() (raft.SnapshotReader, error) {
 	if f.State.HasCatalog() {
 		return nil, errors.Join(errNeedsSet, f.Close())
 	}
-	return asReader(e.imageOf(e.lifetime.Load(), g, f))
+	ctx, cancel := e.within(ctx)
+	defer cancel()
+	return asReader(e.imageOf(ctx, g, f))
 }
 
 // imageOf checks the file of a generation and returns it as an image of a single database. It closes the file.

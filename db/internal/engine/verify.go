@@ -33,6 +33,8 @@ const (
 	// rowsPerTurn and bytesPerTurn limit how much is hashed before other readers can continue.
 	rowsPerTurn  = 256
 	bytesPerTurn = 1 << 20
+	// timePerTurn is less than half of a query's turn, so a query that shares its core keeps most of its speed.
+	timePerTurn = 2 * time.Millisecond
 )
 
 // ErrVerificationUnknown means that this replica has no verification with the ID: it has not applied the entry yet, or

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -38,14 +39,14 @@ func RemoveIfExists(path string) error {
 }
 
 // HashFile returns the SHA-256 and the length of a file.
-func HashFile(path string) (sum [sha256.Size]byte, size int64, err error) {
+func HashFile(ctx context.Context, path string) (sum [sha256.Size]byte, size int64, err error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return sum, 0, err
 	}
 	defer file.Close()
 	h := sha256.New()
-	size, err = io.Copy(h, file)
+	size, err = io.Copy(cancelableWriter{ctx, h}, file)
 	if err != nil {
 		return sum, 0, fmt.Errorf("reading %s: %w", path, err)
 	}

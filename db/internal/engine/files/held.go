@@ -1,6 +1,7 @@
 package files
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -82,8 +83,8 @@ func (f *HeldFile) Close() (err error) {
 }
 
 // WriteCopy writes the pages and the upload of a file that is not frozen, in the layout of Content.AddSingle.
-func (f *HeldFile) WriteCopy(to io.Writer) error {
-	w := &ImageWriter{To: to}
+func (f *HeldFile) WriteCopy(ctx context.Context, to io.Writer) error {
+	w := &ImageWriter{To: cancelableWriter{ctx, to}}
 	if err := snapshot.WritePages(f.Conn, w); err != nil || f.Upload == nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -138,7 +139,7 @@ func readImage(image io.ReaderAt, size int64) (*SetPosition, []imagePart, error)
 // Unpack divides the image of size bytes that is the file of a generation of default. It leaves the pages of default in
 // that file, creates the family, and returns its position. It works from the end and truncates the image, so it needs
 // little further space.
-func (g Generation) Unpack(size int64) (_ *SetPosition, err error) {
+func (g Generation) Unpack(ctx context.Context, size int64) (_ *SetPosition, err error) {
 	if err := g.CheckDir(); err != nil {
 		return nil, err
 	}
@@ -163,7 +164,7 @@ func (g Generation) Unpack(size int64) (_ *SetPosition, err error) {
 		if p.isUpload {
 			target = target.Upload()
 		}
-		if err := p.moveTo(target, image); err != nil {
+		if err := p.moveTo(ctx, target, image); err != nil {
 			return nil, fmt.Errorf("extracting a file of database %d: %w", p.id, err)
 		}
 	}
@@ -175,7 +176,7 @@ func (g Generation) Unpack(size int64) (_ *SetPosition, err error) {
 func moveStep(free int64) int64 { return min(max(free/4, 64<<10), 32<<20) }
 
 // moveTo durably makes the last part of an image the file of a generation.
-func (p imagePart) moveTo(g Generation, image *os.File) error {
+func (p imagePart) moveTo(ctx context.Context, g Generation, image *os.File) error {
 	if err := g.Begin(); err != nil {
 		return err
 	}
@@ -186,8 +187,8 @@ func (p imagePart) moveTo(g Generation, image *os.File) error {
 	free, _ := FreeSpace(g.Path()) // if it is unknown, the steps are small
 	for end, step := p.size, moveStep(free); end > 0 && err == nil; end -= step {
 		begin := max(0, end-step)
-		_, err = io.CopyN(io.NewOffsetWriter(file, begin), io.NewSectionReader(image, p.offset+begin, end-begin),
-			end-begin)
+		to := cancelableWriter{ctx, io.NewOffsetWriter(file, begin)}
+		_, err = io.CopyN(to, io.NewSectionReader(image, p.offset+begin, end-begin), end-begin)
 		if err == nil {
 			err = image.Truncate(p.offset + begin)
 		}

@@ -223,6 +223,9 @@ func CheckPages(ctx context.Context, conn *sqlite.Conn) error {
 	var found findings
 	err := found.addAll(conn, QuickCheck)
 	finish()
+	if ctx.Err() != nil { // a virtual table may turn an interrupt into any result
+		return context.Cause(ctx)
+	}
 	for _, problem := range found.problems {
 		if strings.HasPrefix(problem, aboutPages) {
 			return model.Damagef("%s", problem)

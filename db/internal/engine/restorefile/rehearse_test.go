@@ -35,7 +35,7 @@ func accepted(t *testing.T, sql string) string {
 	if err != nil {
 		t.Fatalf("%s: %v", sql, err)
 	}
-	if sum, _, err := files.HashFile(r.Path); err != nil || sum != r.SHA256 {
+	if sum, _, err := files.HashFile(t.Context(), r.Path); err != nil || sum != r.SHA256 {
 		t.Errorf("the check has changed the file: %v", err)
 	}
 	if left, err := filepath.Glob(r.Path + "?*"); err != nil || len(left) > 0 {

@@ -68,8 +68,11 @@ func (o RestoreOptions) PrepareWith(
 		}
 		return r, errors.Join(err, files.RemoveIfExists(target))
 	}
-	r.SHA256, r.Size, err = files.HashFile(target)
-	return r, err
+	r.SHA256, r.Size, err = files.HashFile(ctx, target)
+	if err != nil {
+		return r, errors.Join(err, files.RemoveIfExists(target))
+	}
+	return r, nil
 }
 
 // inspect removes from a copy what a cluster omits. It returns an error for a database that replicas cannot use, or

@@ -103,7 +103,8 @@ func (pr *Progress) lagsByLongEntry(bound time.Duration) bool {
 	applied := pr.replica.Applied()
 	_, known := pr.freshness.age(applied, time.Now())
 	since, behind := pr.freshness.behindSince(applied)
-	return long && !work.Late && !work.Stalled && known && (!behind || work.Began.Sub(since) <= bound)
+	return long && !work.Late && !pr.cluster.IsLate() && !work.Stalled && known &&
+		(!behind || work.Began.Sub(since) <= bound)
 }
 
 // checkAge implements CheckAge. If a leader answers, excused permits older data.

@@ -99,11 +99,12 @@ func (cl *Cluster) LongEntry() (work engine.Work, long bool) {
 // lateTime is the time after which a node counts as late.
 const lateTime = time.Second
 
-// IsLate reports whether this node still executes a long write that the others have committed. Its clients should use
-// another node, and it should not lead.
+// IsLate reports whether this node still executes a long write that the others have committed, or searches a large
+// file for damage. Its clients should use another node, and it should not lead.
 func (cl *Cluster) IsLate() bool {
-	work, _ := cl.databases.Applying()
-	return work.Late && time.Since(work.Began) >= lateTime && len(cl.replica.Status().Configuration.Members()) > 1
+	work, long := cl.LongEntry()
+	isLate := long && work.Checks || work.Late && time.Since(work.Began) >= lateTime
+	return isLate && len(cl.replica.Status().Configuration.Members()) > 1
 }
 
 var errLate = errors.New("this node is late")
