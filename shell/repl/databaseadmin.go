@@ -83,7 +83,8 @@ func (o Database) run(ctx context.Context, s *Shell) error {
 		}
 		err := Control(ctx, c, "database", o.Args(o.Action, o.Name), nil)
 		if o.From != "" && (errors.Is(err, driver.ErrOutcomeUnknown) || errors.Is(err, driver.ErrCancelled)) {
-			return fmt.Errorf("%w; the copy is complete if `rsqld database list` shows it, and otherwise absent", err)
+			return fmt.Errorf("%w; the copy is complete if `rsqld database list` shows it, and otherwise absent, "+
+				"but it can still appear", err)
 		}
 		return err
 	})
@@ -105,7 +106,8 @@ func (s *Shell) dropDatabase(ctx context.Context, c Client, o Database) error {
 	users, err := boundUsers(ctx, c, o.Name) // first, because only those who may drop a database may list users
 	if denied, is := errors.AsType[*driver.Error](err); is && denied.Class == driver.ClassDenied {
 		renamed := *denied
-		renamed.Message = "access denied: to drop a database, a user needs the role admin and must not be bound"
+		renamed.Message = "access denied: to drop a database, a user needs the role admin and must not be " +
+			"database-scoped"
 		return &renamed
 	}
 	if err != nil {
