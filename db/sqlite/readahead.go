@@ -33,7 +33,7 @@ const maxCredit = 4 * maxWindow
 type window struct {
 	start   int64
 	content []byte
-	// taken is the number of bytes that it has served.
+	// taken is the number of bytes that it has served since the last small read.
 	taken int
 }
 
@@ -78,6 +78,7 @@ func (r *readAhead) windowAt(offset int64) (*window, error) {
 			return &r.recent, nil
 		}
 	}
+	r.recent.taken, r.older.taken = 0, 0 // or many scattered trees would together pay for a window
 	return &r.small, r.load(&r.small, offset)
 }
 
