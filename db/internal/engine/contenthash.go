@@ -177,7 +177,7 @@ func (h *contentHasher) hashTable(name, sql string) error {
 		if h.ctx.Err() != nil {
 			return context.Cause(h.ctx)
 		}
-		more, err = h.hashBatch(stmt)
+		more, err = h.hashInTurn(stmt)
 		if err != nil {
 			return err
 		}
@@ -185,9 +185,9 @@ func (h *contentHasher) hashTable(name, sql string) error {
 	return nil
 }
 
-// hashBatch hashes the next rows in one turn. more is false after the last one. A row may wait for the disk for any
-// time, so a timer ends the turn, and that row is completed without one.
-func (h *contentHasher) hashBatch(stmt *sqlite.Stmt) (more bool, err error) {
+// hashInTurn hashes a batch in one turn. A row may wait for the disk for any time, so a timer ends the turn, and that
+// row is completed without one.
+func (h *contentHasher) hashInTurn(stmt *sqlite.Stmt) (more bool, err error) {
 	if err := h.limits.BeginTurn(h.ctx, share.User{}); err != nil {
 		return false, err
 	}
@@ -199,7 +199,12 @@ func (h *contentHasher) hashBatch(stmt *sqlite.Stmt) (more bool, err error) {
 	}
 	defer endTurn()
 	defer time.AfterFunc(timePerTurn, endTurn).Stop()
-	for rows, bytes := 0, 0; rows < rowsPerTurn && bytes < bytesPerTurn && !isOver.Load(); rows++ {
+	return h.hashBatch(stmt, &isOver)
+}
+
+// hashBatch hashes at least one further row. more is false after the last one.
+func (h *contentHasher) hashBatch(stmt *sqlite.Stmt, isOver *atomic.Bool) (more bool, err error) {
+	for rows, bytes := 0, 0; rows == 0 || rows < rowsPerTurn && bytes < bytesPerTurn && !isOver.Load(); rows++ {
 		more, err = stmt.Step()
 		if err != nil || !more {
 			return false, err

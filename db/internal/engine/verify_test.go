@@ -270,7 +270,7 @@ func TestVerificationTurns(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if more, err := h.hashBatch(stmt); err != nil || !more || h.rows.Load() != want {
+		if more, err := h.hashBatch(stmt, new(atomic.Bool)); err != nil || !more || h.rows.Load() != want {
 			t.Errorf("%s: %d rows instead of %d, %v, %v", table, h.rows.Load(), want, more, err)
 		}
 		stmt.Release()
