@@ -117,7 +117,7 @@ func (n *Node) commitUnsent(p *peer) bool { return p.sentCommit < min(n.log.comm
 // leader knows, so strand first probes it at the base. If the peer lacks the base, strand marks it as stranded and
 // returns true.
 func (n *Node) strand(p *peer) bool {
-	if !p.lowest {
+	if !p.lowest && !p.sending {
 		p.lowest = true
 		p.progress.ProbeAt(uint64(n.log.base.Index + 1))
 		return false
@@ -129,6 +129,12 @@ func (n *Node) strand(p *peer) bool {
 // markStranded records that the log lacks entries for a peer, and requests a snapshot.
 func (n *Node) markStranded(p *peer) {
 	p.progress.Strand()
+	// The acknowledgement of an outdated snapshot can arrive before its transfer has reported, or during the next one.
+	// The peer would refuse a second transfer, and the log must still be kept for the running one.
+	if p.sending {
+		p.progress.Snapshot()
+		return
+	}
 	p.snapshotFrom = n.log.applied
 	if n.config.Snapshots {
 		n.offerSnapshot(p)

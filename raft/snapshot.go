@@ -56,9 +56,6 @@ func (n *Node) offerSnapshot(p *peer) {
 	if !n.config.Snapshots || p.progress.State() != tracker.Stranded || n.now < p.snapshotAfter || !n.alive(p) {
 		return
 	}
-	if p.sending { // the peer would refuse a second transfer, and the result of the first would be taken for it
-		return
-	}
 	p.sending = true
 	p.progress.Snapshot()
 	n.out.snapshots = append(n.out.snapshots, SendSnapshot{To: p.id})

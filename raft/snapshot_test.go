@@ -92,8 +92,13 @@ func TestOneTransferAtATime(t *testing.T) {
 	base := n.Compact(last - 1)
 	step(t, m, AppendAck{Envelope: fromPeer, Match: 2})
 	wantTransfers(0)
-	step(t, m, AppendAck{Envelope: fromPeer, Rejected: true, Prev: base, Hint: EntryID{1, 2}})
-	wantTransfers(0)
+	if state := n.peer(3).progress.State().String(); state != "snapshot" {
+		t.Errorf("during its transfer, the peer has the state %s", state)
+	}
 	n.SnapshotSent(3, true)
+	for _, probed := range []Index{last, base} {
+		wantTransfers(0)
+		step(t, m, AppendAck{Envelope: fromPeer, Rejected: true, Prev: probed, Hint: EntryID{1, 2}})
+	}
 	wantTransfers(1)
 }
