@@ -9,7 +9,8 @@ import (
 // If the log is compacted while a peer receives a snapshot, the peer needs another one. The next transfer contains only
 // changes and is shorter, but copying and comparing a large database takes a minimum time. If the log reaches its limit
 // during this time, the peer would never catch up. After some such snapshots, the leader therefore limits the rate of
-// its proposals during the next transfer.
+// its proposals during the next transfer. Afterwards the peer has to catch up, and may be busy with its new data. So it
+// has some more time in which the rest of the log is released only gradually.
 
 const (
 	// pacedAfter is the number of consecutive outdated snapshots after which the leader limits the rate.
@@ -23,6 +24,7 @@ type snapshotTransfer struct {
 	started  time.Time     // start of the current transfer, or zero
 	previous time.Duration // duration of the previous transfer
 	count    int           // PeerStatus.Snapshots at the start
+	ended    time.Time     // end of the previous transfer if its rate was limited, or zero
 }
 
 // Pace limits the rate of proposals during a transfer. It is called once per tick. wait reports whether proposals must
@@ -38,7 +40,10 @@ func (r *Retention) Pace(now time.Time, status *raft.Status) (wait bool, late ra
 		paced := peer.Snapshots >= pacedAfter
 		sending := peer.State == "snapshot"
 		if !t.started.IsZero() && (!sending || peer.Snapshots > t.count) { // the next one can begin within a tick
-			t.previous, t.started = now.Sub(t.started), time.Time{}
+			t.previous, t.started, t.ended = now.Sub(t.started), time.Time{}, time.Time{}
+			if t.count >= pacedAfter {
+				t.ended = now
+			}
 		}
 		if sending && t.started.IsZero() {
 			t.started, t.count = now, peer.Snapshots
@@ -46,17 +51,21 @@ func (r *Retention) Pace(now time.Time, status *raft.Status) (wait bool, late ra
 				late = peer.ID
 			}
 		}
-		if paced && !t.started.IsZero() {
-			used := float64(r.log.After(peer.Has)) / float64(r.above(cutSegments))
-			wait = wait || t.exceeded(now, used)
+		if paced && sending || !t.ended.IsZero() && peer.Alive && peer.State == "replicate" {
+			part := t.allowed(now)
+			wait = wait || part < 1 && float64(r.log.After(peer.Has)) > part*float64(r.above(cutSegments))
 		}
 	}
 	return wait, late
 }
 
-// exceeded reports whether the used part of the log is larger than the elapsed part of the expected duration. It
-// returns false after the expected duration: the next transfer then has a longer one.
-func (t *snapshotTransfer) exceeded(now time.Time, used float64) bool {
-	elapsed := now.Sub(t.started).Seconds() / (paceReserve * t.previous.Seconds())
-	return elapsed < 1 && used > elapsed
+// allowed returns the part of the log that the peer may lack now. It grows steadily, so that a peer without progress
+// never stops writes. It is 1 after the expected duration: the next transfer then has a longer one.
+func (t *snapshotTransfer) allowed(now time.Time) float64 {
+	expected := paceReserve * t.previous.Seconds()
+	if !t.started.IsZero() {
+		return now.Sub(t.started).Seconds() / expected
+	}
+	const spent = 1 / paceReserve
+	return spent + (1-spent)*now.Sub(t.ended).Seconds()/(2*expected)
 }

@@ -24,3 +24,20 @@ func TestPaceOfAdjoiningTransfers(t *testing.T) {
 		}
 	}
 }
+
+// After a rate-limited transfer of 10 s, a peer that answers may lack three quarters of the log only after 7.5 s.
+func TestPaceAfterTransfer(t *testing.T) {
+	for _, peer := range []raft.PeerStatus{{Snapshots: 2, Alive: true}, {Snapshots: 1, Alive: true}, {Snapshots: 2}} {
+		r := NewRetention(halfFullLog{}, Limits{MaxLogBytes: 1 << 31 / 3})
+		status := &raft.Status{Peers: []raft.PeerStatus{peer}}
+		status.Peers[0].State = "snapshot"
+		r.Pace(time.Unix(0, 0), status)
+		status.Peers[0].State = "replicate"
+		for second := range int64(60) {
+			wait, _ := r.Pace(time.Unix(10+second, 0), status)
+			if wait != (peer.Snapshots == 2 && peer.Alive && second <= 7) {
+				t.Errorf("%+v after %d s: proposals wait %t", peer, second, wait)
+			}
+		}
+	}
+}
