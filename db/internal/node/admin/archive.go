@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -27,12 +28,26 @@ func (c *caller) archive(ctx context.Context, _ raft.Term, _ []string) (*rows.Ta
 		return nil, failed
 	}
 	defer c.session.Enter(func() *sqlpb.Progress { return &sqlpb.Progress{Stage: "archiving a snapshot"} })()
-	switch epoch, index, err := u.Snapshot(ctx); {
+	// A stopping leader has waited for the snapshot before it hands over, and must not wait for this request again.
+	work, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	_, _, changed := c.admin.replica.Leader()
+	go func() {
+		select {
+		case <-work.Done():
+		case <-changed:
+			if c.admin.cluster.IsStopping() {
+				cancel(fault.ErrClosing)
+			}
+		}
+	}()
+	switch epoch, index, err := u.Snapshot(work); {
 	case err == nil:
 		return rows.Encode(control.ArchivedSnapshot{Epoch: epoch, Index: uint64(index)}), nil
 	case ctx.Err() != nil:
 		return nil, fault.Ended(ctx)
 	default:
+		err = cmp.Or(context.Cause(work), err)
 		return nil, &fault.Error{Class: sqlpb.Class_CLASS_BUSY, Message: "no snapshot was archived: " + err.Error()}
 	}
 }
