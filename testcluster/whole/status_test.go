@@ -46,7 +46,7 @@ var statusCauses = []struct {
 	harm func(c *Cluster)
 }{
 	{"n2: disk full", func(c *Cluster) { c.Node(2).disk.set(true, false) }},
-	{"n2: not ready: replication is stuck", func(c *Cluster) {
+	{"n2: its disk hangs", func(c *Cluster) {
 		c.Cleanup(c.Node(2).disk.hang())
 		c.must(c.Client(1).Exec("create table t(a)"))
 	}},

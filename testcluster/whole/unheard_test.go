@@ -3,6 +3,7 @@ package whole
 import (
 	"database/sql"
 	"errors"
+	"math"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -316,7 +317,9 @@ func TestWaitCausesNoMove(t *testing.T) {
 				meanwhile()
 			}
 		}
-		stays(a, a.timed((*application).read), 4)
+		// It keeps asking whether the disk hangs, each time after a further quarter of its age.
+		took := a.timed((*application).read)
+		stays(a, took, 4+int64(math.Log(took.Seconds())/math.Log(1.25)))
 	}
 	inClusters(t, Options{}, map[string]func(*Cluster){
 		"long query during an election": func(c *Cluster) {

@@ -162,6 +162,15 @@ func (r *sessionRun) explain(before history, first int) (err error) {
 			}
 			m.runText(t[:drop], separate)
 		}
+		for rest := t; got.refusesSavepoint(); rest = rest[1:] {
+			if len(rest) == 0 {
+				return fmt.Errorf("text %d %w: no savepoint of it begins a transaction", i+1, errUnexplained)
+			}
+			if strings.HasPrefix(rest[0].plain, "savepoint") && !m.inTransaction() {
+				break
+			}
+			m.runText(rest[:1], separate)
+		}
 		if got.refusesHalfRebuild() && (len(t) == 1 || !strings.HasPrefix(t[len(t)-1].plain, "drop")) {
 			return fmt.Errorf("text %d %w: it does not end in the middle of a rebuild", i+1, errUnexplained)
 		}

@@ -22,8 +22,13 @@ type reply struct {
 
 // isRefusal reports whether the door has refused the text, or the whole request that begins with it.
 func (r reply) isRefusal() bool {
-	return strings.Contains(r.Error, "nothing was executed") || r.refusesDrop() || r.refusesHalfRebuild()
+	return strings.Contains(r.Error, "nothing was executed") || r.refusesDrop() || r.refusesHalfRebuild() ||
+		r.refusesSavepoint()
 }
+
+// refusesSavepoint reports whether libSQL has refused a SAVEPOINT outside of a transaction, and all that follows it,
+// because the request closes its stream without a RELEASE.
+func (r reply) refusesSavepoint() bool { return strings.Contains(r.Error, "before the RELEASE") }
 
 // refusesHalfRebuild reports whether an atomic text was rolled back because it drops a table and leaves the rest of
 // the rebuild to the next one.

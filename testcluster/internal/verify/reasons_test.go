@@ -7,6 +7,7 @@ package verify
 type reason struct{ pkg, names, why string }
 
 var reasons = []reason{
+	{"testcluster/history", "Transaction.Connection", "the writes of one connection must keep their order"},
 	{"db/dump", "Unmatched", "a node warns of an empty selection before it sends the dump"},
 	{"db/sqlite", "Reads Options.Reads", "only the binding sees a read that hangs"},
 	{"db/sqltext", "Nesting.Outermost", "a stream token names the savepoint that ends its transaction"},
