@@ -56,8 +56,9 @@ func closingOf(s *stream, o outline) (c closing) {
 	return c
 }
 
-// leavesSavepoint reports whether statements leave a transaction open that SAVEPOINT has begun. The client for Rust
-// does not know that it begins one. It keeps its stream after BEGIN, so a client that closes one then wants a rollback.
+// leavesSavepoint reports whether statements leave a transaction open that SAVEPOINT has begun. The client for
+// Rust does not know that it begins one. It keeps its stream after BEGIN, so other clients that close theirs after
+// BEGIN want a rollback.
 func leavesSavepoint(nesting sqltext.Nesting, statements iter.Seq[string]) (leaves, hasWrites bool) {
 	var empty sqltext.Nesting // as it was before the first write
 	for statement := range statements {
