@@ -421,7 +421,7 @@ func (d *drill) useUpTrials() {
 	d.takeReaders(atLeader)
 	d.keepBusy(2, func() driver.Request { return heavy })
 	time.Sleep(time.Second)
-	d.refused(d.within(time.Second, conn, heavy), "dry runs")
+	d.refused(d.within(time.Second, conn, heavy), "trials")
 	d.must("a change of the schema", d.within(drillDelay, d.session(d.blog), driver.Request{SQL: "alter table t add column m"}))
 }
 
