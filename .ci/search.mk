@@ -2,7 +2,9 @@
 search race race-skipped: export GOGC = 400
 
 # With CHECKED, transactions execute the reads that they could skip, and the test ends if a result differs.
-CHECKED = '-ldflags=-s -w -X $(MODULE)/db/internal/engine/txn.checksSkips=yes'
+# With an odd SEED, concurrent transactions also take a view for their first statement.
+CHECKED = '-ldflags=-s -w -X $(MODULE)/db/internal/engine/txn.checksSkips=yes \
+	-X $(MODULE)/db/internal/engine/txn.viewsAtOnce=$(filter %1 %3 %5 %7 %9,$(SEED))'
 
 # Run the tests that have a seed with SEED, in all directories or those BELOW some, EXCEPT others
 search:

@@ -19,8 +19,12 @@ func (c *Conn) pager() (_ *lib.TPager, pages int64) {
 	if c.db == 0 || c.basic {
 		return nil, 0
 	}
-	tree := at[lib.TBtShared](at[lib.TBtree](at[lib.TDb](*c.lib.Databases.of(c.db)).FpBt).FpBt)
+	tree := c.mainTree()
 	return at[lib.TPager](tree.FpPager), int64(tree.FnPage)
+}
+
+func (c *Conn) mainTree() *lib.TBtShared {
+	return at[lib.TBtShared](at[lib.TBtree](at[lib.TDb](*c.lib.Databases.of(c.db)).FpBt).FpBt)
 }
 
 // Extent returns Size and Growth of the Footprint in constant time.
@@ -52,6 +56,16 @@ func (c *Conn) Footprint() (f Footprint) {
 
 // logFrames returns the length of the write-ahead log with and without the frames of the open write transaction.
 func (c *Conn) logFrames(p *lib.TPager) (frames, committed int64) {
+	frames = int64(*c.lib.Extended.Frames.of(p.FpWal))
+	if c.IsPrivate() { // it writes none, and the shared header belongs to the writer
+		return frames, frames
+	}
 	shared := at[lib.TWalIndexHdr](*at[uintptr](*c.lib.Extended.WALIndex.of(p.FpWal)))
-	return int64(*c.lib.Extended.Frames.of(p.FpWal)), int64(shared.FmxFrame)
+	return frames, int64(shared.FmxFrame)
+}
+
+// hasSpilled reports whether changed pages of the open transaction have left the cache.
+func (c *Conn) hasSpilled(p *lib.TPager) bool {
+	frames, committed := c.logFrames(p)
+	return frames != committed
 }

@@ -145,10 +145,14 @@ func (c *Conn) SetCommitHook(hook func(frames int)) {
 	if c.db == 0 {
 		return
 	}
-	c.hooks.commit = hook
 	if hook == nil {
+		c.hooks.commit = nil
 		c.lib.WALHook(c.tls, c.db, 0, 0)
 		return
+	}
+	c.hooks.commit = func(frames int) {
+		c.noteCommit()
+		hook(frames)
 	}
 	c.lib.WALHook(c.tls, c.db, pointer(c.hooks.commitCallback), 0)
 }

@@ -216,6 +216,7 @@ func (e *Engine) alone(_ *txn.Hold, cause error, f func() error) error {
 	e.lifetime.Load().end(cause)
 	e.connecting.Lock() // waits for snapshots and backups
 	defer e.connecting.Unlock()
+	e.txns.Views().Close()
 	e.checkpointer.Interrupt()
 	errs := []error{e.checkpointer.Disconnect()}
 	resume, err := e.reads.Disconnect()

@@ -174,7 +174,7 @@ func (o *openFiles) trim(most int, spared *Engine) {
 }
 
 // closeIfIdle closes the files of a named database, unless it applies entries, has a transaction that keeps the lock,
-// or runs a checkpoint. Running reads close their connections when they end.
+// or runs a checkpoint or a view. Running reads close their connections when they end.
 func (o *openFiles) closeIfIdle(e *Engine) {
 	h := e.txns.Lock(txn.IfFree)
 	if h == nil {
@@ -185,7 +185,7 @@ func (o *openFiles) closeIfIdle(e *Engine) {
 		o.forget(e.id)
 		return
 	}
-	if e.txns.HasExclusive() || e.checkpointer.IsRunning() {
+	if e.txns.HasExclusive() || e.txns.Views().IsBusy() || e.checkpointer.IsRunning() {
 		return
 	}
 	// At once, so that another goroutine does not close a further database in its place.

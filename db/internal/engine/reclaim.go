@@ -7,8 +7,8 @@ import (
 )
 
 // Open databases keep memory that no request uses: pages in their caches, and the schema and the statements of each
-// idle connection. They return it when the budget runs short, first the pages and then the connections. Results do not
-// depend on this.
+// idle connection. They return it when the budget runs short, first the pages, then the views of transactions, and then
+// the other connections. Results do not depend on this.
 
 const (
 	// releaseStep is the size in bytes of the cached pages that are released at a time.
@@ -34,6 +34,9 @@ func (o *openFiles) reclaim(bytes int64) {
 	closed := make(chan struct{})
 	go func() {
 		defer close(closed)
+		for _, e := range append(o.engines(), o.root) {
+			e.txns.Views().Reclaim()
+		}
 		o.closeIdle(nil, func() bool { return budget.Room() >= room })
 	}()
 	select {

@@ -20,8 +20,8 @@ import (
 type shared struct {
 	limits *read.Limits
 	disk   *files.Disk
-	// trials limits the running trials.
-	trials *share.Pool
+	// trials limits the running trials, and views the open views of transactions.
+	trials, views *share.Pool
 	// rehearsalTurns and rehearsed are those of a rehearsal.Config.
 	rehearsalTurns *share.Pool
 	rehearsed      rehearsal.Counts
@@ -47,9 +47,16 @@ func newShared(c Config) *shared {
 	d.Holders.Set(files.FrozenViews, files.Views{Disk: d})
 	limits := read.NewLimits(c.MaxReaders, cmp.Or(c.MaxTempBytes, DefaultMaxTempBytes), d, c.Memory, c.ReaderTimeout)
 	return &shared{
-		limits: limits, disk: d, trials: share.New(share.Trials, maxTrials),
+		limits: limits, disk: d, trials: share.New(share.Trials, maxTrials), views: share.New(share.Views, maxViews(c)),
 		rehearsalTurns: share.New(share.Turns, max(1, limits.Turns.Size()/2)),
 	}
+}
+
+// maxViews gives views about a quarter of the memory for requests. Each has two descriptors, and MaxOpen follows the
+// limit of those.
+func maxViews(c Config) int64 {
+	const usualBytes = 2 << 20
+	return min(c.Memory.Capacity()/4/usualBytes, int64(c.MaxOpen/2))
 }
 
 // resume ends a quarantine and a suspension.

@@ -50,6 +50,7 @@ func (e *Engine) guardSpace(h *txn.Hold) {
 	if !needed {
 		return
 	}
+	e.txns.Views().Discard()
 	e.checkpointer.Interrupt()
 	err := errors.Join(e.checkpointer.Disconnect(), h.Writer().EmptyLog(guardGraceMillis))
 	if model.SQLiteCode(err) == sqlite.CodeBusy {

@@ -45,8 +45,12 @@ func (l *log) beginConcurrent(e *Engine) *interactive {
 // queue ends the transaction and announces its entry.
 func (x *interactive) queue() *txn.Pending {
 	x.t.Helper()
-	x.finish()
-	return x.l.expect(x.engine, x.l.entries[len(x.l.entries)-1])
+	steps, err := x.Finish(x.t.Context())
+	if err != nil || steps == nil {
+		x.t.Fatalf("the transaction has no entry: %v", err)
+	}
+	c := &commandpb.Command{Body: &commandpb.Command_Transaction{Transaction: steps}}
+	return x.engine.Expect(c, x.l.command(c).Data, false)
 }
 
 // openWithTable returns an engine with the table t, which has the rows 1|1 and 2|2.

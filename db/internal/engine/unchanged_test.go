@@ -150,6 +150,7 @@ func TestSkippedReads(t *testing.T) {
 	s.backup = prepare(t, foreign(t, nil, pagedTables...))
 	txn.CheckSkips(s.e.txns, func(sql string) { t.Errorf("statement %d: %s has another result", s.number, sql) })
 	for i := range sized(1500, 20_000) {
+		txn.SetViewAfter(s.e.txns, []int{0, 8}[i/250%2])
 		if s.IntN(4) == 0 {
 			s.disturb()
 		}
@@ -189,7 +190,7 @@ func TestReadsRunOnce(t *testing.T) {
 			for i := range reads {
 				l.expect(e, l.script("update t set k = k + 1 where id = 3000"))
 				x.must(fmt.Sprint("select v from t where id = ", 20*i))
-				if x.IsCommitted() != (first == "") || x.KeepsLock() {
+				if x.IsCommitted() != (first == "" || txn.IsOnView(x.Transaction)) || x.KeepsLock() {
 					t.Fatalf("read %d: committed %t, keeps the lock %t", i, x.IsCommitted(), x.KeepsLock())
 				}
 				l.apply(e)

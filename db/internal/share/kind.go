@@ -22,6 +22,8 @@ var (
 	LongCompilations = newKind("long compilations", "compilations of long statements", "", func(int64) (int64, int64) { return 1, 2 })
 	Trials           = newKind("trials", "dry runs of heavy requests", "",
 		func(int64) (int64, int64) { return 1, 4 })
+	Views = newKind("views", "views for concurrent transactions", "--memory",
+		func(size int64) (int64, int64) { return 2, size / 4 })
 	Writes = newKind("writes", "pending writes of database-scoped users", "",
 		func(size int64) (int64, int64) { return 16, 16 * size })
 	Feeds          = newKind("feeds", "change feeds", "--changes-clients", func(size int64) (int64, int64) { return 4, 16 * size })

@@ -48,6 +48,6 @@ func (t *Transaction) noteLostID(table string, tookTurn bool) {
 
 func (t *Transaction) contend(table string) { t.m.contended.add(t.tableKey(table), contendedTime) }
 
-func (t *Transaction) tableKey(name string) tableKey {
-	return tableKey{sqltext.FoldName(name), t.readSet.origin}
-}
+func (t *Transaction) tableKey(name string) tableKey { return t.readSet.origin.tableKey(name) }
+
+func (o origin) tableKey(name string) tableKey { return tableKey{sqltext.FoldName(name), o} }

@@ -36,7 +36,9 @@ func (t *Transaction) beginWrite(o *observed) {
 
 func (t *Transaction) endWrite(w *writer.Writer) {
 	t.writing = Label{}
-	t.hasRoom(w) // a statement can write much in few steps
+	if t.viewing.call == nil { // a view takes no disk space
+		t.hasRoom(w) // a statement can write much in few steps
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.computed += time.Since(t.writingSince)

@@ -109,6 +109,9 @@ func (t *Transaction) checkOrder(in *reservedInsert) error {
 	if !in.isOvertaken || !in.orderMatters {
 		return nil
 	}
+	if t.viewing.call != nil { // only the writer decides
+		return errIDOrder
+	}
 	t.readSet.conflicting = in.label
 	t.noteLostID(in.ids.Table, in.ids.AreKeys || in.label.HasConflicted)
 	return fmt.Errorf("%w of the table %q", errIDOrder, in.ids.Table)

@@ -44,6 +44,7 @@ func (m *Manager) Expect(c *commandpb.Command, data []byte, barrier bool) *Pendi
 	m.pending.mu.Lock()
 	defer m.pending.mu.Unlock()
 	m.pending.entries = append(m.pending.entries, p)
+	m.views.noteEntry(p, c)
 	return p
 }
 
@@ -56,6 +57,19 @@ func (m *Manager) LastPending() *Pending {
 
 // Done returns a channel that is closed when the entry was applied or dropped.
 func (p *Pending) Done() <-chan struct{} { return p.done }
+
+// isApplied reports whether the committed state contains the entry. It contains a nil one.
+func (p *Pending) isApplied() bool {
+	if p == nil {
+		return true
+	}
+	select {
+	case <-p.done:
+		return p.chain != model.Chain{}
+	default:
+		return false
+	}
+}
 
 // Drop removes an entry that was refused, or whose fate is unknown. Transactions that depend on it fail. Drop does not
 // block, and has no effect after the entry was applied.
@@ -105,7 +119,11 @@ func (m *Manager) Applied(entries []model.Entry, chain []model.Chain) {
 	defer l.mu.Unlock()
 	for i, after := range chain {
 		if c := entries[i].Command; c != nil {
-			l.remove(slices.IndexFunc(l.entries, func(p *Pending) bool { return p.seed == c.Seed }), after)
+			at := slices.IndexFunc(l.entries, func(p *Pending) bool { return p.seed == c.Seed })
+			if at < 0 {
+				m.views.Outdate()
+			}
+			l.remove(at, after)
 		}
 	}
 }

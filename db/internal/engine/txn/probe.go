@@ -25,8 +25,14 @@ func (h *Hold) Speculated() int { return len(h.speculation.entries) }
 // CheckSkips makes transactions execute the reads that they could skip, and call wrong for each with another result.
 func CheckSkips(m *Manager, wrong func(sql string)) { m.wrongSkip = wrong }
 
-// checksSkips is set through the linker by the searches of all packages, see .ci/search.mk.
-var checksSkips string
+// SetViewAfter sets the number of repeated statements after which transactions take a view.
+func SetViewAfter(m *Manager, statements int) { m.viewAfter = statements }
+
+// IsOnView reports whether a view contains the statements of a transaction.
+func IsOnView(t *Transaction) bool { return t.m.views.has(func(v *view) bool { return v.owner == t }) }
+
+// checksSkips and viewsAtOnce are set through the linker by the searches of all packages, see .ci/search.mk.
+var checksSkips, viewsAtOnce string
 
 // exitOnWrongSkip does not panic, which would end only a session. A simulation of faults may not notice that.
 func exitOnWrongSkip(sql string) { log.Fatalf("a read has another result on unchanged pages: %s", sql) }

@@ -11,7 +11,9 @@ import (
 func TestSearchesCheckSkips(t *testing.T) {
 	targets, err := os.ReadFile("../../../../.ci/search.mk")
 	_, pkg, _ := strings.Cut(reflect.TypeFor[Manager]().PkgPath(), "/db/")
-	if err != nil || !strings.Contains(string(targets), "/db/"+pkg+".checksSkips=") {
-		t.Errorf("the searches do not set checksSkips, which is %q: %v", checksSkips, err)
+	for name, value := range map[string]string{"checksSkips": checksSkips, "viewsAtOnce": viewsAtOnce} {
+		if err != nil || !strings.Contains(string(targets), "/db/"+pkg+"."+name+"=") {
+			t.Errorf("the searches do not set %s, which is %q: %v", name, value, err)
+		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -16,7 +17,7 @@ import (
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
-var seed = flag.Uint64("seed", 1, "the seed of TestShortcutsSameAsSQLite")
+var seed = flag.Uint64("seed", 1, "the seed of the comparisons with SQLite")
 
 // run returns the packed rows of a statement.
 func (d *database) run(x *txn.Transaction, sql string) (rows []byte, err error) {
@@ -38,6 +39,7 @@ func (d *database) try(x *txn.Transaction, sql string) error {
 // After a read has become false, only statements with provisional results succeed, and nothing that is final does.
 func TestShortcutsAreValidated(t *testing.T) {
 	d := open(t, 5)
+	txn.SetViewAfter(d.Manager, math.MaxInt)
 	d.script(`create table seen(n); insert into seen values(0); create table free(a unique); insert into free values(1);
 create table fires(a); create trigger f after insert on fires begin delete from t; end;
 create virtual table words using fts5(a)`)
@@ -97,6 +99,14 @@ create virtual table words using fts5(a)`)
 
 // Beside a writer of another table, a transaction has the results of plain SQLite, and no conflict.
 func TestShortcutsSameAsSQLite(t *testing.T) {
+	sameAsSQLite(t, math.MaxInt, 50, func(x *txn.Transaction) bool { return !txn.IsValidated(x) })
+}
+
+// Its transactions are short, because errors and virtual tables soon end the use of views.
+func TestViewsSameAsSQLite(t *testing.T) { sameAsSQLite(t, 0, 12, txn.IsOnView) }
+
+// sameAsSQLite runs random transactions of a length. isTested reports whether a statement has taken the tested way.
+func sameAsSQLite(t *testing.T, viewAfter, length int, isTested func(*txn.Transaction) bool) {
 	const schema = `create table parent(id integer primary key, n); create table log(id integer primary key autoincrement, n);
 create table kid(id integer primary key, parent references parent on delete cascade, n); create index by_n on kid(n);
 create table total(n); insert into total values(0); create view sums as select sum(n) from kid union all select n from total;
@@ -124,21 +134,22 @@ savepoint s
 release s`, "\n")
 	// After these, few statements take a shortcut.
 	late := []string{"insert into words select 'w' || max(n) from log", "pragma recursive_triggers = 1", "rollback to s"}
-	random, shortcuts := rand.New(rand.NewPCG(*seed, 0)), 0
+	random, tested := rand.New(rand.NewPCG(*seed, 0)), 0
 	d, v := open(t, model.NewestVersion), model.SessionValues{ForeignKeys: true}
 	d.script(schema)
+	txn.SetViewAfter(d.Manager, viewAfter)
 	plain, err := sqlite.Open(":memory:", sqlite.Options{Create: true})
 	d.check(err)
 	defer func() { d.check(plain.Close()) }()
 	d.check(plain.Exec("pragma foreign_keys = on;" + schema))
-	for range 12 {
+	for range 600 / length {
 		x := d.begin(true, v)
 		txn.SetRequest(x, txn.Request{Provisional: true})
 		d.check(plain.Exec("pragma recursive_triggers = off; begin"))
 		plain.SetCounters(sqlite.Counters{})
-		for i := range 50 {
+		for i := range length {
 			text := texts[random.IntN(len(texts))]
-			if i == 35 {
+			if i == length*7/10 {
 				text = late[random.IntN(len(late))]
 			}
 			for strings.Contains(text, "#") {
@@ -150,15 +161,15 @@ release s`, "\n")
 			if (err == nil) != (wantErr == nil) || err == nil && !bytes.Equal(got, want) {
 				t.Fatalf("seed %d: %s returns %x, %v, want %x, %v", *seed, text, got, err, want, wantErr)
 			}
-			if !txn.IsValidated(x) {
-				shortcuts++
+			if isTested(x) {
+				tested++
 			}
 		}
 		d.apply(d.finish(x, v))
 		d.check(plain.Exec("commit"))
 	}
-	if shortcuts < 100 {
-		t.Errorf("only %d statements took a shortcut", shortcuts)
+	if tested < 100 {
+		t.Errorf("only %d statements took the tested way", tested)
 	}
 }
 
