@@ -44,7 +44,7 @@ func (a archived) SnapshotContext(ctx context.Context) (raft.SnapshotReader, err
 	if err := a.checkRepairs(); err != nil {
 		return nil, err
 	}
-	image, err := engine.SnapshotOf(ctx, a.databases)
+	image, err := a.databases.SnapshotContext(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -49,7 +49,7 @@ func TestSnapshotEndsWithContext(t *testing.T) {
 		time.AfterFunc(time.Minute, s.applying.release)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_, err := SnapshotOf(ctx, s)
+		_, err := s.SnapshotContext(ctx)
 		time.Sleep(time.Minute)
 		wantIs(t, err, context.DeadlineExceeded)
 	})

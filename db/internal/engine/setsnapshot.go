@@ -22,10 +22,10 @@ const errReplaced = files.ErrReplaced
 // Snapshot returns one image of all databases as of the same entry, see Engine.Snapshot. It begins between two batches
 // of entries. After a crash it may return ErrReplaying. The image lacks the named databases that are damaged, and says
 // so.
-func (s *Set) Snapshot() (raft.SnapshotReader, error) { return SnapshotOf(context.Background(), s) }
+func (s *Set) Snapshot() (raft.SnapshotReader, error) { return s.SnapshotContext(context.Background()) }
 
-// SnapshotOf is Set.Snapshot with a context, which ends the preparation and does not affect the image.
-func SnapshotOf(ctx context.Context, s *Set) (raft.SnapshotReader, error) {
+// SnapshotContext is Snapshot with a context, which ends the preparation and does not affect the image.
+func (s *Set) SnapshotContext(ctx context.Context) (raft.SnapshotReader, error) {
 	for {
 		if !s.root.State().HasCatalog() {
 			if image, err := s.root.snapshot(ctx); !errors.Is(err, errNeedsSet) { // it may have got one meanwhile
