@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"maps"
+	"slices"
 
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -79,16 +80,17 @@ func (s *Set) revise(id model.DatabaseID, change func(*files.SetPosition)) {
 // UseKeeper sets who is asked before files are replaced. It must precede the first entry and snapshot.
 func (s *Set) UseKeeper(k files.Keeper) { s.keeper = k }
 
-// announce tells the keeper that databases get other files. The caller must hold s.applying.
-func (s *Set) announce(cause files.Cause, index raft.Index, ids ...model.DatabaseID) {
+// announce tells the keeper that some databases get the files of a peer, and that others lose their files without such
+// a successor. The caller must hold s.applying.
+func (s *Set) announce(cause files.Cause, index raft.Index, copied, lacking []model.DatabaseID) {
 	if s.keeper == nil {
 		return
 	}
 	old := make(map[model.DatabaseID]files.Generation)
-	for _, id := range ids {
+	for _, id := range slices.Concat(copied, lacking) {
 		old[id], _ = s.files().Find(id) // it may be damaged or missing
 	}
-	s.keeper.Replacing(files.Replacement{Cause: cause, Index: index, Old: old})
+	s.keeper.Replacing(files.Replacement{Cause: cause, Index: index, Old: old, Lacking: lacking})
 }
 
 // retain puts this node's file of a named database in the place of one from a snapshot if both end with a chain, so

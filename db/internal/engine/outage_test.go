@@ -327,3 +327,25 @@ func TestUnwritableFile(t *testing.T) {
 	x.receiveCopy()
 	x.wantHealed()
 }
+
+// distrustfulKeeper trusts no file, and records the last replacement.
+type distrustfulKeeper struct{ last files.Replacement }
+
+func (*distrustfulKeeper) Trusts(model.DatabaseID) bool     { return false }
+func (k *distrustfulKeeper) Replacing(rp files.Replacement) { k.last = rp }
+
+// The keeper learns for which database a snapshot has no file.
+func TestKeeperLearnsWhatSnapshotLacks(t *testing.T) {
+	t.Parallel()
+	x := newAccident(t)
+	lagging, k := openSet(t, Config{}), new(distrustfulKeeper)
+	lagging.UseKeeper(k)
+	x.l.mustSet(lagging)
+	x.damage("truncated")
+	x.write()
+	partial := imageOf(t, x.s)
+	noError(t, lagging.Restore(partial.Meta(), partial))
+	if len(k.last.Old) != 3 || len(k.last.Lacking) != 1 || k.last.Lacking[0] != x.a {
+		t.Errorf("got %+v, want three databases of which %d is lacking", k.last, x.a)
+	}
+}

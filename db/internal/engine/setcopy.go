@@ -144,7 +144,7 @@ func (in *IncomingCopy) Install(ctx context.Context, id model.DatabaseID) error 
 	if err != nil {
 		return errors.Join(err, g.Remove(), g.Upload().Remove())
 	}
-	s.announce(files.ByCopy, s.Applied(), id)
+	s.announce(files.ByCopy, s.Applied(), []model.DatabaseID{id}, nil)
 	err = e.replaceFile(g, file)
 	e.isFreshCopy.Store(err == nil)
 	return err

@@ -133,7 +133,7 @@ func (s *Set) resetNamed(id model.DatabaseID, entry raft.EntryID) (model.Chain, 
 	if err != nil {
 		return model.Chain{}, err
 	}
-	s.announce(files.ByReset, entry.Index, id)
+	s.announce(files.ByReset, entry.Index, nil, []model.DatabaseID{id})
 	return chain, e.replaceFile(g, file)
 }
 

@@ -205,13 +205,18 @@ func (s *Set) install(g *files.Generation, meta raft.SnapshotMeta, content io.Re
 	if base := in.position.Base; base.Applied != meta.Applied || base.ConfigurationIndex != meta.ConfigurationIndex {
 		return in, fmt.Errorf("the content ends at %v with configuration %d", base.Applied, base.ConfigurationIndex)
 	}
-	replaced := s.namedWithout(in.position.Chains)
+	var replaced []model.DatabaseID
+	lacking := s.namedWithout(in.position.Chains)
 	for id, chain := range in.position.Chains {
 		isOwn, err := s.preferOwn(*g, id, in.position)
 		if err != nil {
 			return in, err
 		}
-		if !isOwn {
+		switch {
+		case isOwn:
+		case in.position.Skipped[id] != 0:
+			lacking = append(lacking, id)
+		default:
 			replaced = append(replaced, id)
 		}
 		file, err := s.installed(*g, id, in.position)
@@ -226,7 +231,7 @@ func (s *Set) install(g *files.Generation, meta raft.SnapshotMeta, content io.Re
 			in.states[id] = file
 		}
 	}
-	s.announce(files.BySnapshot, meta.Applied.Index, replaced...)
+	s.announce(files.BySnapshot, meta.Applied.Index, replaced, lacking)
 	return in, g.Commit(wal.OS())
 }
 

@@ -142,7 +142,8 @@ func (e *Engine) installSingle(g files.Generation, meta raft.SnapshotMeta) (*sys
 			uploaded, s.Upload.Have)
 	}
 	if e.set != nil {
-		e.set.announce(files.BySnapshot, meta.Applied.Index, append(e.set.namedWithout(nil), model.DefaultID)...)
+		e.set.announce(files.BySnapshot, meta.Applied.Index, []model.DatabaseID{model.DefaultID},
+			e.set.namedWithout(nil))
 	}
 	return s, g.Commit(wal.OS())
 }

@@ -59,6 +59,8 @@ type Replacement struct {
 	Index raft.Index
 	// Old contains the present generation of each database that gets another file. Its file may not exist.
 	Old map[model.DatabaseID]Generation
+	// Lacking contains the databases in Old for which no file of a peer arrives.
+	Lacking []model.DatabaseID
 }
 
 // Keeper is asked before files are replaced. Its methods must not wait for the applier.

@@ -140,12 +140,14 @@ func (k *Keeper) keep(rp files.Replacement) map[model.DatabaseID]string {
 		return nil
 	}
 	r, old, kept := k.History.current.Load(), maps.Clone(rp.Old), make(map[model.DatabaseID]string)
+	healsDefault := rp.Cause == files.BySnapshot && !k.Trusts(model.DefaultID)
 	var bytes int64
 	for id, g := range old {
 		in := r.openOf(id)
-		// After a failed attempt, the node's own file is kept already, and the present one is the copy of a peer.
-		isRetry := rp.Cause == files.ByCopy && in != nil && in.Kept != "" && r.Origins[id].Source != 0
-		if g.Size() == 0 || isRetry || in == nil && (rp.Cause != files.BySnapshot || k.Trusts(model.DefaultID)) {
+		// After an unfinished repair, the node's own file is kept already, and the present one is the copy of a peer.
+		// If no newer copy takes its place, it may be the last intact one.
+		isRetry := in != nil && in.Kept != "" && r.Origins[id].Source != 0 && !slices.Contains(rp.Lacking, id)
+		if g.Size() == 0 || !healsDefault && (in == nil || isRetry) {
 			delete(old, id)
 		} else {
 			bytes += g.Size()

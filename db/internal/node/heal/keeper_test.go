@@ -2,7 +2,9 @@ package heal
 
 import (
 	"errors"
+	"fmt"
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -32,5 +34,50 @@ func TestRepairKeepsOneFile(t *testing.T) {
 			t.Fatalf("%d repairs have kept %v: %v", repair+1, kept, err)
 		}
 		k.History.change(func(r *records) { r.openOf(id).Repaired = 1 })
+	}
+}
+
+// A snapshot that overtakes a repair keeps the copy of the peer only if its rows may exist nowhere else.
+func TestSnapshotOvertakesRepair(t *testing.T) {
+	const id = 7
+	for name, test := range map[string]struct {
+		wrong, lacking []model.DatabaseID
+		want           string
+	}{
+		"newer copy":    {wrong: []model.DatabaseID{id}, want: "[own]"},
+		"no copy":       {wrong: []model.DatabaseID{id}, lacking: []model.DatabaseID{id}, want: "[copy own]"},
+		"other history": {wrong: []model.DatabaseID{id, model.DefaultID}, want: "[copy own]"},
+	} {
+		n := noteNode(t, t.TempDir())
+		history := OpenHistory(n.dir, n.log, time.Now)
+		k := NewKeeper(KeeperConfig{Databases: n.databases, Dir: n.dir, History: history, Log: n.log, Volume: n.volume})
+		k.donor.Store(2)
+		for _, database := range test.wrong {
+			history.open(Incident{Database: database, Kind: Diverged})
+		}
+		old := func(content string) map[model.DatabaseID]files.Generation {
+			g := files.Generation{Dir: t.TempDir()}.Next()
+			err := errors.Join(os.MkdirAll(g.Path(), 0o700), os.WriteFile(g.File(), []byte(content), 0o600))
+			if err != nil {
+				t.Fatal(err)
+			}
+			return map[model.DatabaseID]files.Generation{id: g}
+		}
+		read := func(path string) string {
+			content, err := os.ReadFile(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return string(content)
+		}
+		k.Replacing(files.Replacement{Cause: files.ByCopy, Old: old("own")})
+		k.Replacing(files.Replacement{Cause: files.BySnapshot, Old: old("copy"), Lacking: test.lacking})
+		kept, err := filepath.Glob(filepath.Join(n.dir.File(replacedDir), "*"))
+		for i, path := range kept {
+			kept[i] = read(path)
+		}
+		if named := read(n.dir.File(history.Incidents()[0].Kept)); fmt.Sprint(kept) != test.want || named != "own" {
+			t.Errorf("%s: %v are kept, want %s, and the incident names %q: %v", name, kept, test.want, named, err)
+		}
 	}
 }
