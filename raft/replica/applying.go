@@ -45,13 +45,23 @@ func (h *Handler) ApplyFailed(err error) {
 		a.pause = firstRetry
 	}
 	if a.err == nil {
-		h.log.Error("applying paused", "term", uint64(h.term), "err", err)
+		h.logFailure("applying paused", err)
 	}
 	a.err = err
 	h.updateFitness()
 	a.retryAt = h.env.Clock.Now().Add(a.pause)
 	a.pause = min(2*a.pause, lastRetry)
 	h.changed = true
+}
+
+// logFailure logs a failure of the state machine. One that matches ErrClosed is no fault: the owner of the machine has
+// interrupted it in order to close the replica.
+func (h *Handler) logFailure(message string, err error) {
+	log := h.log.Error
+	if errors.Is(err, ErrClosed) {
+		log = h.log.Info
+	}
+	log(message, "term", uint64(h.term), "err", err)
 }
 
 // ApplyResumed reports that the state machine applies entries again.

@@ -61,7 +61,7 @@ func (h *Handler) Restored(err error) {
 	}
 	h.restoring = false
 	if err != nil {
-		h.log.Error("cannot install a snapshot", "term", uint64(h.term), "err", err)
+		h.logFailure("cannot install a snapshot", err)
 	}
 	h.node.Installed(err == nil)
 }

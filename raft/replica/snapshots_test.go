@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"log/slog"
+	"strings"
 	"testing"
 
 	"github.com/rsqld/rsqld/raft"
@@ -124,6 +126,23 @@ func TestRebase(t *testing.T) {
 			t.Errorf("%s: write %+v", test.name, write)
 		case write != nil && (write.HardState != *test.want || write.Snapshot.Applied != test.applied):
 			t.Errorf("%s: hard state %+v at %v, want %+v", test.name, write.HardState, write.Snapshot.Applied, *test.want)
+		}
+	}
+}
+
+// A state machine that is interrupted for a stop has no fault.
+func TestInterruptedMachineLogsNoError(t *testing.T) {
+	for cause, want := range map[error]int{errors.New("no room"): 2, closed(errors.New("halted")): 0} {
+		var logged strings.Builder
+		b := newBench(t, Limits{}, 1, 2, 3)
+		b.env.Snapshots, b.log = &recordedSnapshots{}, slog.New(slog.NewTextHandler(&logged, nil))
+		if err := b.SnapshotArrived(metaOf(1, 40), bytes.NewReader(nil)); err != nil {
+			t.Fatal(err)
+		}
+		b.Restored(cause)
+		b.ApplyFailed(cause)
+		if strings.Count(logged.String(), "level=ERROR") != want {
+			t.Errorf("want %d errors in:\n%s", want, &logged)
 		}
 	}
 }

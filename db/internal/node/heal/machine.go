@@ -3,6 +3,7 @@ package heal
 import (
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -40,17 +41,33 @@ func (m judgedMachine) Apply(entries []raft.Entry) ([]raft.Result, error) {
 				continue
 			}
 		}
-		if errors.Is(err, verdict.ErrAwaited) {
-			err = needsLeader{err}
-		}
-		return results, err
+		return results, forReplica(err)
 	}
 }
 
-// needsLeader is an error that matches replica.ErrNeedsLeader.
-type needsLeader struct{ error }
+// Restore implements raft.Snapshotter.
+func (m judgedMachine) Restore(meta raft.SnapshotMeta, content io.ReaderAt) error {
+	return forReplica(m.Snapshotter.Restore(meta, content))
+}
 
-func (e needsLeader) Unwrap() []error { return []error{e.error, replica.ErrNeedsLeader} }
+// forReplica marks the errors of the databases that the replica must not take for faults of this node.
+func forReplica(err error) error {
+	switch {
+	case errors.Is(err, verdict.ErrAwaited):
+		return markedError{err, replica.ErrNeedsLeader}
+	case errors.Is(err, model.ErrClosed):
+		return markedError{err, replica.ErrClosed}
+	}
+	return err
+}
+
+// markedError is an error that also matches mark.
+type markedError struct {
+	error
+	mark error
+}
+
+func (e markedError) Unwrap() []error { return []error{e.error, e.mark} }
 
 // Durable implements raft.Snapshotter. The replica compacts its log up to the index, which therefore stays before the
 // entries that waiting databases have skipped.

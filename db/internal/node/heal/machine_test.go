@@ -2,10 +2,12 @@ package heal
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/raft/replica"
 )
 
 // doubting applies the entries before a doubtful one, and that one too once it is confirmed.
@@ -44,5 +46,22 @@ func TestMachineConfirms(t *testing.T) {
 		if len(results) != test.results || (err == nil) != (test.results > 0) {
 			t.Errorf("%+v: %d results, error %v", test, len(results), err)
 		}
+	}
+}
+
+// The replica can tell the stop of the databases from their failure.
+func TestMachineMarksStop(t *testing.T) {
+	databases := noteNode(t, t.TempDir()).databases
+	m := Machine(databases, nil, nil)
+	restore := func() error { return m.Restore(raft.SnapshotMeta{Size: 1}, strings.NewReader("")) }
+	if err := restore(); err == nil || errors.Is(err, replica.ErrClosed) {
+		t.Errorf("an incomplete snapshot: %v", err)
+	}
+	if err := databases.Close(); err != nil {
+		t.Fatal(err)
+	}
+	_, err := m.Apply([]raft.Entry{{ID: raft.EntryID{Term: 1, Index: 1}, Kind: raft.EntryNoop}})
+	if other := restore(); !errors.Is(err, replica.ErrClosed) || !errors.Is(other, replica.ErrClosed) {
+		t.Errorf("after the stop: %v, and %v", err, other)
 	}
 }
