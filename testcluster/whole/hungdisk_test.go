@@ -111,3 +111,23 @@ func TestSlowDisksKeepTheirLeader(t *testing.T) {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) { Start(t, Options{Nodes: nodes}, scenario) })
 	}
 }
+
+// A repair asks node 1 first, which cannot apply the newest write, and so sends nothing.
+func TestRepairLeavesHungDonor(t *testing.T) {
+	t.Parallel()
+	for name, number := range map[string]int{"voter": 3, "learner": 4} {
+		t.Run(name, func(t *testing.T) {
+			Start(t, Options{Nodes: 4, Learners: 1, Configure: shortLogs}, func(c *Cluster) {
+				v, damaged := newInvoices(c), c.Node(number)
+				v.spoil(damaged, "shop", lostPage)
+				v.control("transfer", c.Node(2).db.Name())
+				v.catchUp()
+				defer c.Node(1).disk.hang()()
+				v.pay("shop")
+				began := time.Now()
+				c.Eventually("the repair", func() bool { return v.rowsAt(damaged, "shop") == v.model["shop"].String() })
+				c.expectWithin("the repair", time.Since(began), hungDiskPause)
+			})
+		})
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -21,7 +22,7 @@ import (
 // A node whose disk hangs still answers heartbeats and pings, so only the node itself can notice that. It then yields:
 // it is not ready, it does not lead, and the leader tells waiting clients to leave it. But the voters may share a slow
 // disk, and each new leader would then hang in turn. So the node first asks the voters about their disks, and with the
-// same verb it tells them that it yields. A cluster with working disks sends nothing.
+// same verb it tells all members that it yields. A cluster with working disks sends nothing.
 
 const (
 	// hangTime is the time after which a read or a write of the log hangs, unless hangTimeouts election timeouts are longer.
@@ -131,14 +132,19 @@ func shouldYield(voters []DiskRow, isLong bool) bool {
 	return 2*able > len(voters)
 }
 
-// askDisks returns the state of each voter's disk, and tells the voters whether this node yields.
+// askDisks returns the state of each voter's disk, and tells the voters whether this node yields. If it does, the
+// learners are told too, because they may wait for its copy of a database.
 func (cl *Cluster) askDisks(ctx context.Context) []DiskRow {
 	ctx, cancel := context.WithTimeout(ctx, cl.AnswerTimeout(hangTime/2))
 	defer cancel()
-	voters := cl.replica.Status().Configuration.Voters
-	disks := make([]DiskRow, len(voters))
+	configuration := cl.replica.Status().Configuration
+	asked := configuration.Voters
+	if cl.Yields() {
+		asked = slices.Concat(asked, configuration.Learners)
+	}
+	disks := make([]DiskRow, len(asked))
 	var asking sync.WaitGroup
-	for i, id := range voters {
+	for i, id := range asked {
 		if disks[i].IsSlow = true; id == cl.self.Node || !cl.endpoint.Connected(id) {
 			continue
 		}
@@ -152,7 +158,7 @@ func (cl *Cluster) askDisks(ctx context.Context) []DiskRow {
 		})
 	}
 	asking.Wait()
-	return disks
+	return disks[:len(configuration.Voters)]
 }
 
 // AnswerDisk answers the verb disk of a member, which says whether it yields. An idle disk proves nothing, so this node
