@@ -382,6 +382,26 @@ func TestLateNode(t *testing.T) {
 	}
 }
 
+// A late node lets its readers wait if no other voter is ahead of it, whatever a learner has applied.
+func TestLateNodeWithoutSubstitute(t *testing.T) {
+	t.Parallel()
+	onStage(t, "shop", 200, func(s *stage) {
+		leader, late := s.Leader(), s.voter()
+		s.pace(20*time.Second, late, s.Node(late.number%3+1))
+		done, _ := s.in("shop", leader).background(migration)
+		s.must(<-done)
+		time.Sleep(100 * time.Millisecond) // the followers learn of the commit
+		leader.Kill()
+		time.Sleep(8 * time.Second)
+		reader := s.ClientWith(driver.Config{Level: driver.LevelLinearizable, NoDiscovery: true}, late.number)
+		began := time.Now()
+		if err := reader.Exec("select * from small"); err != nil || time.Since(began) < time.Second {
+			s.Errorf("the read has waited for %v: %v", time.Since(began), err)
+		}
+		leader.Start()
+	})
+}
+
 // Only a voter that rehearses delays a long write, for at most as long again. No limit of time counts this wait.
 func TestWaitForRehearsals(t *testing.T) {
 	t.Parallel()

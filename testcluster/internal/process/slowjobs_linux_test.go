@@ -252,26 +252,51 @@ func TestDamagedPageAtLeader(t *testing.T) {
 }
 
 // If all voters check the same damage at once, one of them leads, and the other databases continue afterwards.
+// Their readers wait, because no voter could serve them.
 func TestSameDamageOnAllVoters(t *testing.T) {
 	t.Parallel()
+	t.Run("three", func(t *testing.T) { damageAllVoters(t, "n2", "n3") })
+	t.Run("one", func(t *testing.T) { damageAllVoters(t) })
+}
+
+// damageAllVoters lets a write meet damage at n1 and further voters, beside an intact learner.
+func damageAllVoters(t *testing.T, others ...string) {
 	d := newSlowDisk(t)
 	n1 := d.place(New(t, "n1"))
 	founder := &Process{Data: d.dataOf(n1)}
 	founders.Store(n1, founder)
 	nodes := []*Process{n1.Start()}
-	for _, name := range []string{"n2", "n3"} {
+	for _, name := range others {
 		nodes = append(nodes, d.place(New(t, name)).Joins(founder, n1).Start())
 	}
-	AwaitVoters(t, 3, nodes...)
+	AwaitVoters(t, len(nodes), nodes...)
+	New(t, "learner", "--learner").Joins(founder, n1).Start()
 	fillShop(n1)
 	for _, p := range nodes {
 		d.spoil(p)
 	}
 	term := TermOf(t, LeaderOf(t, nodes...))
-	d.limit(6)
-	if err := harness.Execute(t.Context(), n1.In("shop").Config(), meetDamage); err == nil {
-		t.Error("a write to the damaged page has succeeded")
+	d.limit(2 * len(nodes))
+	var readers sync.WaitGroup
+	var isChecking bool
+	ctx := driver.WithProgress(t.Context(), func(p driver.Progress) {
+		if isChecking || !strings.Contains(p.Stage, "checks a database") {
+			return
+		}
+		isChecking = true
+		for _, n := range nodes {
+			readers.Go(func() {
+				_, err := harness.QueryAt(t.Context(), n.Config(), driver.LevelLinearizable, "select n from visits")
+				if err != nil {
+					t.Errorf("a read at %s: %v", n.Name, err)
+				}
+			})
+		}
+	})
+	if err := harness.Execute(ctx, n1.In("shop").Config(), meetDamage); err == nil || !isChecking {
+		t.Errorf("a write to the damaged page has the error %v; it was told of the check: %t", err, isChecking)
 	}
+	readers.Wait()
 	for _, p := range nodes {
 		awaitMessage(p, "a database is damaged")
 	}

@@ -53,6 +53,8 @@ type Cluster struct {
 	// stops counts the calls of AnnounceStop that are in force.
 	stops atomic.Int32
 	hung  hungDisks
+	// compared is the last result of compareProgress, or nil.
+	compared atomic.Pointer[comparison]
 }
 
 // New returns a Cluster. It starts no goroutine.

@@ -100,7 +100,7 @@ func (pr *Progress) waitApplied(ctx context.Context, index raft.Index) *fault.Er
 	bounded, cancel := bound(ctx)
 	defer cancel()
 	defer pr.replica.Expect()()
-	err := pr.cluster.waitUnlessLate(bounded, index)
+	err := pr.cluster.waitUnlessOvertaken(bounded, index)
 	switch {
 	case err == nil:
 		return nil

@@ -103,7 +103,7 @@ func (pr *Progress) lagsByLongEntry(bound time.Duration) bool {
 	applied := pr.replica.Applied()
 	_, known := pr.freshness.age(applied, time.Now())
 	since, behind := pr.freshness.behindSince(applied)
-	return long && !work.Late && !pr.cluster.IsLate() && !work.Stalled && known &&
+	return long && !work.Late && !pr.cluster.isOvertaken() && !work.Stalled && known &&
 		(!behind || work.Began.Sub(since) <= bound)
 }
 

@@ -96,33 +96,6 @@ func (cl *Cluster) LongEntry() (work engine.Work, long bool) {
 	return work, applies && time.Since(work.Began) >= LongEntryTime
 }
 
-// lateTime is the time after which a node counts as late.
-const lateTime = time.Second
-
-// IsLate reports whether this node still executes a long write that the others have committed, or searches a large
-// file for damage. Its clients should use another node, and it should not lead.
-func (cl *Cluster) IsLate() bool {
-	work, long := cl.LongEntry()
-	isLate := long && work.Checks || work.Late && time.Since(work.Began) >= lateTime
-	return isLate && len(cl.replica.Status().Configuration.Members()) > 1
-}
-
-var errLate = errors.New("this node is late")
-
-// waitUnlessLate is Replica.WaitApplied, but returns errLate as soon as IsLate is true.
-func (cl *Cluster) waitUnlessLate(ctx context.Context, index raft.Index) error {
-	for !cl.IsLate() {
-		part, cancel := context.WithTimeout(ctx, LongEntryTime)
-		err := cl.replica.WaitApplied(part, index)
-		isOver := err == nil || part.Err() == nil || ctx.Err() != nil
-		cancel()
-		if isOver {
-			return err
-		}
-	}
-	return errLate
-}
-
 // AwaitLongEntry waits until this node executes no long entry. The error after the timeout is busy.
 func (cl *Cluster) AwaitLongEntry(ctx context.Context) *fault.Error {
 	return cl.awaitLongEntry(ctx, cl.Bounded)
@@ -171,5 +144,9 @@ func (cl *Cluster) waitEnded(ctx context.Context) *fault.Error {
 }
 
 func describeWork(node raft.ID, work engine.Work) string {
-	return fmt.Sprintf("node %d has been executing a long write for %v", node, time.Since(work.Began).Round(100*time.Millisecond))
+	what := "executing a long write"
+	if work.Checks {
+		what = "checking a database for damage"
+	}
+	return fmt.Sprintf("node %d has been %s for %v", node, what, time.Since(work.Began).Round(100*time.Millisecond))
 }

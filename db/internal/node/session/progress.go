@@ -94,6 +94,9 @@ func (sv *Server) entryStage(name string, total int64) Stage {
 		if !long {
 			return nil
 		}
+		if work.Checks {
+			return &sqlpb.Progress{Stage: "the node checks a database for damage", Unit: stepsUnit, Done: work.Steps}
+		}
 		return &sqlpb.Progress{Stage: name, Unit: stepsUnit, Done: work.Steps, Total: total}
 	}
 }
