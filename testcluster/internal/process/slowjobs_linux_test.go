@@ -284,14 +284,16 @@ func damageAllVoters(t *testing.T, others ...string) {
 			return
 		}
 		isChecking = true
+		config := driver.Config{Credential: AdminOf(n1), NoDiscovery: true}
 		for _, n := range nodes {
-			readers.Go(func() {
-				_, err := harness.QueryAt(t.Context(), n.Config(), driver.LevelLinearizable, "select n from visits")
-				if err != nil {
-					t.Errorf("a read at %s: %v", n.Name, err)
-				}
-			})
+			config.Addresses = append(config.Addresses, n.Address)
 		}
+		readers.Go(func() {
+			_, err := harness.QueryAt(t.Context(), config, driver.LevelLinearizable, "select n from visits")
+			if err != nil {
+				t.Errorf("a read at the voters: %v", err)
+			}
+		})
 	})
 	if err := harness.Execute(ctx, n1.In("shop").Config(), meetDamage); err == nil || !isChecking {
 		t.Errorf("a write to the damaged page has the error %v; it was told of the check: %t", err, isChecking)

@@ -13,7 +13,7 @@ import (
 
 // A late node offers its leadership at once, which costs nothing if no voter takes it. But it sends clients away only
 // if another voter has got further: all may have the same damage, and a client would then be refused everywhere.
-// Learners do not count, because most clients do not use them.
+// Learners do not count, because not every client can move to one.
 
 // lateTime is the time after which a node counts as late.
 const lateTime = time.Second
