@@ -56,7 +56,7 @@ func (s *selection) selectTarget(flags *pflag.FlagSet, lookup func(string) (stri
 		newData = ""
 	}
 	delete(variables, "data")
-	if restores || line["data"] == "" {
+	if restores || line["data"] == "" || flags.Name() == "archive" && !hasNode(line["data"]) {
 		delete(line, "data") // it is no credential
 	}
 	s.isUserNamed = line.hasUser()

@@ -209,3 +209,13 @@ func TestTokenBesideLearner(t *testing.T) {
 		}
 	}
 }
+
+func TestIgnoredDataKeepsVariables(t *testing.T) {
+	w := newWorld("archive", "snapshot", "--data", t.TempDir())
+	w.variables["RSQLD_ADDR"] = "db:4001"
+	w.run()
+	mustContain(t, w.err.String(), "--data is ignored")
+	if w.target.address != "db:4001" || w.target.credential != "admin.pem" {
+		t.Errorf("it connects to %q with %q", w.target.address, w.target.credential)
+	}
+}
