@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -135,8 +136,8 @@ func readEpoch(ctx context.Context, store Store, cluster, epoch string) (*Histor
 func historiesOf(objects []Object) (histories []History) {
 	for _, o := range objects {
 		parts := strings.SplitN(o.Name, "/", 4)
-		if len(parts) < 4 {
-			continue // not an object of an archive
+		if !historyName.MatchString(o.Name) {
+			continue // not an object of a history
 		}
 		i := slices.IndexFunc(histories, func(h History) bool { return h.Cluster == parts[0] && h.Epoch == parts[1] })
 		if i < 0 {
@@ -155,6 +156,12 @@ func historiesOf(objects []Object) (histories []History) {
 }
 
 func (h *History) prefix() string { return h.Cluster + "/" + h.Epoch }
+
+// historyName matches the objects of a history. Other programs leave files such as Thumbs.db or NAME.partial
+// in an archive, which must not count as damaged objects.
+var historyName = regexp.MustCompile(strings.ReplaceAll(`^[^/]*/[^/]*/`+
+	`((log|catalog|begin|current|verified)/N-N-N|healed/N-N-N-N-N|snapshot/N-N-N/(manifest|part-N|outline-N))$`,
+	"N", "-?[0-9a-f]+"))
 
 // kindOf returns which kind of object has a name, or an empty string for another file.
 func kindOf(name string) string {
@@ -175,9 +182,9 @@ func (h *History) add(o Object, kind, rest string) {
 	}
 	at := time.UnixMilli(milliseconds).UTC()
 	switch {
-	case kind == "log" && file == "":
+	case kind == "log":
 		h.Log = append(h.Log, Span{a, b, at, o.Name, o.Size})
-	case kind == "catalog" && file == "":
+	case kind == "catalog":
 		h.excerpts = append(h.excerpts, Span{a, b, at, o.Name, o.Size})
 	case kind == "healed":
 		h.healings = append(h.healings, healing{first: a, last: b, name: o.Name})

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"regexp"
+	"slices"
 
 	"github.com/rsqld/rsqld/db/archive/archivepb"
 )
@@ -21,11 +23,19 @@ func restoreKeyDir(authority []byte) string {
 	return fmt.Sprintf("%s%.16x/", restoreKeys, sha256.Sum256(authority))
 }
 
+var restoreKeyName = regexp.MustCompile("^" + restoreKeys + "[0-9a-f]+/[0-9a-f]+$")
+
+// listRestoreKeys returns the restore keys below a prefix, without the files of other programs.
+func listRestoreKeys(ctx context.Context, store Store, prefix string) ([]Object, error) {
+	objects, err := store.List(ctx, prefix)
+	return slices.DeleteFunc(objects, func(o Object) bool { return !restoreKeyName.MatchString(o.Name) }), err
+}
+
 // ReadRestoreKey returns a key that Config.RestoreKey has returned for the certificate of an authority. The error
 // wraps [fs.ErrNotExist] if the archive has none, and [ErrDamaged] or [ErrKey] if none is readable.
 func ReadRestoreKey(ctx context.Context, store Store, authority []byte) ([]byte, error) {
 	dir := restoreKeyDir(authority)
-	objects, err := store.List(ctx, dir)
+	objects, err := listRestoreKeys(ctx, store, dir)
 	if err != nil {
 		return nil, readError(dir, err)
 	}
@@ -47,7 +57,7 @@ func ReadRestoreKey(ctx context.Context, store Store, authority []byte) ([]byte,
 // checkRestoreKeys returns an error that names the damaged restore keys. They do not expire, so some may be encrypted
 // with a key that is no longer in use.
 func checkRestoreKeys(ctx context.Context, store Store) (damage error) {
-	objects, err := store.List(ctx, restoreKeys)
+	objects, err := listRestoreKeys(ctx, store, restoreKeys)
 	if err != nil {
 		return readError(restoreKeys, err)
 	}
