@@ -12,6 +12,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/shell/repl"
@@ -78,7 +79,11 @@ func OS() Environment {
 
 func notify(signals ...os.Signal) (<-chan os.Signal, func()) {
 	arrived := make(chan os.Signal, 4)
-	signal.Notify(arrived, signals...)
+	for _, s := range signals {
+		if s != syscall.SIGHUP || !signal.Ignored(s) { // a handler would undo nohup
+			signal.Notify(arrived, s)
+		}
+	}
 	return arrived, func() { signal.Stop(arrived) }
 }
 

@@ -70,7 +70,9 @@ func (e *Environment) proxy(ctx context.Context, address, listen string, o httpa
 	if err != nil {
 		return usageError("%w", err)
 	}
-	running, stop := e.untilSignal(ctx, nil, os.Interrupt, syscall.SIGTERM)
+	attached, stopHangups := e.untilSignal(ctx, nil, syscall.SIGHUP)
+	defer stopHangups() // not earlier, because a terminal that closes can send it twice
+	running, stop := e.untilSignal(attached, nil, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	socket, err := e.listen("tcp", listen)
 	if err != nil {

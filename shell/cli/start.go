@@ -92,7 +92,9 @@ func startCommand() command {
 			flags.Var((*byteSize)(&config.DiskReserve), "disk-reserve", "free disk space that only deletions and administration may use, `SIZE` (default 256MiB, or an eighth of a small disk)")
 			flags.Var((*byteSize)(&config.Memory), "memory", "memory that the node may use, `SIZE` like 512MiB (default a quarter of the machine or container)")
 			flags.Var((*byteSize)(&config.MaxTempBytes), "temp-max-bytes", "maximum size of the temporary files of reads and transactions, `SIZE` like 4GiB (default 4GiB, only for reads)")
-			flags.Var((*byteSize)(&config.ChangesMaxBytes), "changes-max-bytes", "maximum size of the recorded changes, `SIZE` (default 1GiB, or a sixteenth of a small disk)")
+			flags.Var((*byteSize)(&config.ChangesMaxBytes), "changes-max-bytes",
+				"maximum size of the recorded changes, `SIZE` of at least 64MiB "+
+					"(default 1GiB, or a sixteenth of a small disk)")
 			flags.IntVar(&config.ChangesClients, "changes-clients", 0, "maximum number of clients that receive changes from this node, `N` (default 64)")
 			flags.IntVar(&config.MaxReaders, "max-readers", 0, "maximum number of concurrent reads, `N` (default 64)")
 			flags.DurationVar(&config.ReaderTimeout, "reader-timeout", 0, "maximum `DURATION` of a read, unless sql.reader_timeout is set (default 30s)")
@@ -183,13 +185,15 @@ func newLogger(w io.Writer, level, format string) *slog.Logger {
 }
 
 // start runs a node until it receives a signal or stops. The first signal closes the node, and the second one ends the
-// process immediately.
+// process immediately. SIGHUP never counts as the second one, because a terminal that closes can send it twice.
 func (e *Environment) start(ctx context.Context, config db.Config, o startOptions) error {
 	if e.Configure != nil {
 		e.Configure(&config)
 	}
 	signals, stop := e.Notify(os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	hangups, stopHangups := e.Notify(syscall.SIGHUP)
+	defer stopHangups()
 	opening, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type opened struct {
@@ -202,14 +206,19 @@ func (e *Environment) start(ctx context.Context, config db.Config, o startOption
 		result <- opened{n, err}
 	}()
 	var r opened
-	select {
-	case r = <-result:
-	case <-signals:
+	abort := func() error {
 		cancel()
 		if r = <-result; r.err != nil {
 			return &exit{code: exitInterrupted}
 		}
 		return e.closeNode(r.node, signals, config.Logger)
+	}
+	select {
+	case r = <-result:
+	case <-signals:
+		return abort()
+	case <-hangups:
+		return abort()
 	}
 	if r.err != nil {
 		return openError(r.err)
@@ -222,6 +231,8 @@ func (e *Environment) start(ctx context.Context, config db.Config, o startOption
 	}
 	select {
 	case <-signals:
+		return e.closeNode(r.node, signals, config.Logger)
+	case <-hangups:
 		return e.closeNode(r.node, signals, config.Logger)
 	case <-r.node.Done():
 		why := cmp.Or(r.node.Err(), errors.New("the node stopped"))

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 
@@ -101,6 +102,30 @@ func TestStartSecondSignal(t *testing.T) {
 		<-code
 		close(n.free)
 	})
+}
+
+func TestSecondHangupLetsNodeClose(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newFakeNode()
+		w, code := starting(n, nil)
+		w.signal(syscall.SIGHUP) <- syscall.SIGHUP
+		<-n.closed
+		w.signal(syscall.SIGHUP) <- syscall.SIGHUP
+		synctest.Wait()
+		close(n.free)
+		if got := <-code; got != 0 {
+			t.Errorf("the program exits with %d", got)
+		}
+	})
+}
+
+func TestLimitsOfFeedAreNamed(t *testing.T) {
+	for flag, says := range map[string]string{
+		"--changes-max-bytes=4MiB": "--changes-max-bytes 4194304: give 64MiB or more",
+		"--changes-clients=-1":     "--changes-clients -1",
+	} {
+		withNodes(`start --listen 127.0.0.1:0 --data "`+t.TempDir()+`" `+flag).expect(t, exitUsage, "", says)
+	}
 }
 
 // TestStartFails proves that start returns an error with the reason if the node stops by itself. A node that was removed
