@@ -365,7 +365,7 @@ func Check(dir string) error { return files.Check(dir) }
 func Full(err error) bool { return files.Full(err) }
 
 // DiskSpace returns how many bytes this process may still write to the file system of a directory, and the size of the
-// file system.
+// file system. Both are 1<<60 if it reports no size.
 func DiskSpace(dir string) (free, size int64, err error) { return files.DiskSpace(dir) }
 
 // PrepareRestore is [RestoreOptions.Prepare] with the default options.

@@ -34,6 +34,10 @@ var ErrTempSpace = errors.New("not enough room for temporary files")
 // ErrTrialSpace ends a trial, a rehearsal or a transaction whose changes do not fit on the disk of this node.
 var ErrTrialSpace = errors.New("no space for the changes of the request")
 
+// Unmeasured is the free space and the size of a file system that reports no blocks, such as ramfs. Everything fits
+// into it, and sums with it do not overflow.
+const Unmeasured = 1 << 60
+
 func FreeSpace(dir string) (int64, error) {
 	free, _, err := DiskSpace(dir)
 	return free, err

@@ -15,5 +15,8 @@ func DiskSpace(dir string) (free, size int64, err error) {
 	if err := unix.Statfs(dir, &stat); err != nil {
 		return 0, 0, fmt.Errorf("reading the free space of %s: %w", dir, err)
 	}
+	if stat.Blocks == 0 && stat.Bavail == 0 {
+		return Unmeasured, Unmeasured, nil
+	}
 	return int64(stat.Bavail) * blockBytes(&stat), int64(stat.Blocks) * blockBytes(&stat), nil
 }

@@ -2,6 +2,7 @@ package disk
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/transport"
@@ -85,6 +87,9 @@ func (m *Monitor) Check() wire.Space {
 	applied, written := m.databases.Applied(), m.databases.Written() // before the space that these entries have used
 	owed := m.databases.Owed()
 	free, _, err := m.volume.Space()
+	if err == nil && free == files.Unmeasured {
+		err = errors.New("the file system reports no size")
+	}
 	if err == nil {
 		now = m.spaceWith(free - owed)
 		now.Applied = uint64(applied)
