@@ -10,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/httpapi"
+	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
 // A reader receives the changes of the tables that it names as events, and continues after the last id. The stream ends when it
@@ -68,4 +69,21 @@ func TestChanges(t *testing.T) {
 	if text := s.control("user", "remove", "reader"); strings.Contains(text, "error") || !stream.next(&end) || end.Error == "" || stream.next(&event) {
 		t.Errorf("the stream ends with %+v, and continues with %+v (%s)", end, event, text)
 	}
+}
+
+func TestFeedNamesExpiredToken(t *testing.T) {
+	whole.Start(t, whole.Options{Nodes: 1}, func(c *whole.Cluster) {
+		if _, err := c.Leader().Control("set", "changes.keep=1h"); err != nil {
+			c.Fatal(err)
+		}
+		rows, err := c.Leader().Control("user", "add", "reader", "ttl=1m")
+		if err != nil {
+			c.Fatal(err)
+		}
+		a := &application{t: c.T, api: leaderAPI(c), token: rows[0][0].(string)}
+		_, last, _ := strings.Cut(a.send("GET", "/v1/changes", "").Body.String(), "event: error")
+		if !strings.Contains(last, "expired") || !strings.Contains(last, `"UNAUTHORIZED"`) {
+			c.Errorf("the last event is %s", last)
+		}
+	})
 }

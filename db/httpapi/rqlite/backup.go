@@ -21,7 +21,7 @@ const maxOmitted = 20
 func (c *call) backup() error {
 	d := &download{call: c, media: "application/octet-stream", isCompressed: c.values.Has("compress")}
 	local, isDump := c.values.Has("noleader"), false
-	switch format := c.values.Get("fmt"); format {
+	switch format := c.values.Get("fmt"); strings.ToLower(format) {
 	case "", "binary", "delete":
 		if c.values.Has("tables") {
 			return badRequest(errors.New("tables requires fmt=sql"))

@@ -64,6 +64,8 @@ func (c *caller) changes(ctx context.Context, id uint64, args []string) *sqlpb.S
 	f := &feed{admin: c.admin, store: c.session.Store(), out: c.session.NewOutput(id, true), from: from, tables: selectTables(args[min(len(args), 1):])}
 	err = f.run(ctx, reader)
 	switch {
+	case c.session.Role() == 0 && !f.store.IsDropped():
+		return fault.Frame(id, fault.Denied("the credential was revoked or has expired"))
 	case f.out.Err != nil:
 		return fault.Frame(id, f.out.Err)
 	case ctx.Err() != nil:
