@@ -1,6 +1,8 @@
 package dump
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
 )
@@ -36,4 +38,20 @@ func FuzzAdvice(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestUnmatched(t *testing.T) {
+	conn := database(t, "create table order_items(a)", "create index by_a on order_items(a)",
+		"create view Totals as select 1", "create virtual table notes using fts5(a)")
+	patterns := []string{"order%", "by_a", `order\_items`, "totals", "notes_data", "notes", "sqlite_schema"}
+	warnings, err := Unmatched(t.Context(), conn, patterns)
+	got := strings.ReplaceAll(strings.Join(warnings, " "), "no table or view matches ", "")
+	if want := `"by_a" "notes_data" "sqlite_schema"`; got != want || err != nil {
+		t.Errorf("got %s, %v; want %s", got, err, want)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := Unmatched(ctx, conn, patterns); !errors.Is(err, context.Canceled) {
+		t.Errorf("after the end of its context: %v", err)
+	}
 }

@@ -235,7 +235,7 @@ func (c *caller) dump(ctx context.Context, id uint64, args []string) *sqlpb.Serv
 		}
 		conn, err := copied.Open()
 		if err == nil {
-			unmatched, err = dump.Unmatched(conn, patterns)
+			unmatched, err = dump.Unmatched(ctx, conn, patterns)
 			err = errors.Join(err, conn.Close())
 		}
 		if err != nil {
