@@ -47,8 +47,14 @@ func dotParameter(_ context.Context, s *Shell, args []string) error {
 	return nil
 }
 
-// parameterValue returns the number that a word contains, or the word as text.
+// parameterValue returns the number or the SQL string that a word contains, or the word as text.
 func parameterValue(word string) any {
+	if t := sqltext.First(word); t.Kind == sqltext.String && t.Text == word && !t.Open {
+		return strings.ReplaceAll(word[1:len(word)-1], "''", "'")
+	}
+	if !strings.ContainsAny(word, "0123456789") { // ParseFloat accepts names such as Nan and Infinity
+		return word
+	}
 	if n, err := strconv.ParseInt(word, 10, 64); err == nil {
 		return n
 	}

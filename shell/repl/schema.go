@@ -11,17 +11,27 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/text"
 
+	"github.com/rsqld/rsqld/db/dump"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // visibleObjects excludes the internal tables of SQLite.
 const visibleObjects = `name NOT LIKE 'sqlite\_%' ESCAPE '\'`
 
+// A backslash in a pattern escapes _ and %, as in .dump, or is a part of the name.
+const (
+	nameMatches  = `name LIKE ?1 OR name LIKE ?1 ESCAPE '\'`
+	tableMatches = `tbl_name LIKE ?1 OR tbl_name LIKE ?1 ESCAPE '\'`
+)
+
 // Statements that read the schema.
 const (
-	namesSQL   = `SELECT name FROM sqlite_schema WHERE type IN ('table','view') AND ` + visibleObjects + ` AND (?1 IS NULL OR name LIKE ?1) ORDER BY name`
-	indexesSQL = `SELECT name FROM sqlite_schema WHERE type = 'index' AND (?1 IS NULL OR tbl_name LIKE ?1) ORDER BY name`
-	schemaSQL  = `SELECT sql FROM sqlite_schema WHERE sql IS NOT NULL AND ` + visibleObjects + ` AND (?1 IS NULL OR tbl_name LIKE ?1 OR name LIKE ?1) ORDER BY rowid`
+	namesSQL = `SELECT name FROM sqlite_schema WHERE type IN ('table','view') AND ` + visibleObjects +
+		` AND (?1 IS NULL OR ` + nameMatches + `) ORDER BY name`
+	indexesSQL = `SELECT name FROM sqlite_schema WHERE type = 'index' AND (?1 IS NULL OR ` + tableMatches +
+		`) ORDER BY name`
+	schemaSQL = `SELECT sql FROM sqlite_schema WHERE sql IS NOT NULL AND ` + visibleObjects +
+		` AND (?1 IS NULL OR ` + tableMatches + ` OR ` + nameMatches + `) ORDER BY rowid`
 	columnsSQL = `SELECT m.name, c.name FROM (SELECT name FROM sqlite_schema WHERE type IN ('table','view') AND ` +
 		visibleObjects + `) AS m JOIN builtin.pragma_table_info(m.name) AS c ORDER BY m.name, c.cid`
 	// functionsSQL lists the SQL functions.
@@ -154,7 +164,7 @@ func printColumns(s *Shell, names []string) {
 func dotSchema(ctx context.Context, s *Shell, args []string) error {
 	found := 0
 	err := s.query(ctx, s.level, func(row []any) {
-		fmt.Fprintf(s.Out(), "%s;\n", plainText(row[0], ""))
+		fmt.Fprintln(s.Out(), dump.Ended(plainText(row[0], "")))
 		found++
 	}, schemaSQL, pattern(args))
 	if err == nil {
