@@ -17,15 +17,20 @@ const (
 	// FirstVersion is the format that every program executes.
 	FirstVersion = 1
 	// Version is the newest format.
-	Version = 5
+	Version = 6
 )
 
 // LeastVersion returns the lowest format that has all fields of a command. A leader writes this one, so that earlier programs
 // can execute all commands that do not need a later one. Format 2 adds SessionValues.legacy_alter_table, Transaction.chain and
 // databases. Format 3 adds ResetDatabase, unfinished databases and SetPredecessors. Format 4 adds Verdict, Failure,
 // Rehearsed, the keys of random numbers, SessionValues.switches and SessionValues.defer_foreign_keys. Format 5 adds
-// FinishDatabase.settings.
+// FinishDatabase.settings, and format 6 Step.uuid_time.
 func LeastVersion(c *commandpb.Command) uint32 {
+	for _, step := range c.GetTransaction().GetSteps() {
+		if step.GetUuidTime() != 0 {
+			return 6
+		}
+	}
 	if len(c.GetFinishDatabase().GetSettings()) > 0 {
 		return 5
 	}

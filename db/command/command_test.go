@@ -185,22 +185,22 @@ func TestRefusals(t *testing.T) {
 // body is of an unknown kind.
 func TestVersions(t *testing.T) {
 	future := protowire.AppendTag(nil, 1, protowire.VarintType)
-	future = protowire.AppendVarint(future, 6)
+	future = protowire.AppendVarint(future, 7)
 	future = protowire.AppendTag(future, 99, protowire.BytesType)
 	future = protowire.AppendBytes(future, []byte("a body of the future"))
 	_, err := command.Decode(future)
 	var version *command.VersionError
-	if !errors.As(err, &version) || version.Version != 6 {
-		t.Fatalf("decoding version 6: got %v, want a *VersionError of 6", err)
+	if !errors.As(err, &version) || version.Version != 7 {
+		t.Fatalf("decoding version 7: got %v, want a *VersionError of 7", err)
 	}
-	if says := version.Error(); !strings.Contains(says, "version 6") || !strings.Contains(says, "up to 5") || strings.Contains(says, "\n") {
+	if says := version.Error(); !strings.Contains(says, "version 7") || !strings.Contains(says, "up to 6") || strings.Contains(says, "\n") {
 		t.Errorf("the error is %q, want one sentence with both versions", says)
 	}
 	if _, err := command.Decode(nil); !errors.As(err, &version) || version.Version != 0 {
 		t.Errorf("decoding nothing: got %v, want a *VersionError of 0", err)
 	}
-	if _, err := command.Encode(&commandpb.Command{Version: 6}); !errors.As(err, &version) || version.Version != 6 {
-		t.Errorf("encoding version 6: got %v, want a *VersionError of 6", err)
+	if _, err := command.Encode(&commandpb.Command{Version: 7}); !errors.As(err, &version) || version.Version != 7 {
+		t.Errorf("encoding version 7: got %v, want a *VersionError of 7", err)
 	}
 	later := &commandpb.Command{Version: command.FirstVersion, SessionValues: &sqlpb.SessionValues{LegacyAlterTable: true},
 		Body: &commandpb.Command_Abandon{Abandon: &commandpb.Abandon{}}}

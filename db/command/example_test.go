@@ -31,5 +31,5 @@ func Example() {
 	fmt.Println(err)
 	// Output:
 	// insert into log values (datetime('now'))
-	// decoding a command: the command has version 9, but this node knows versions up to 5: upgrade it to the version of the leader
+	// decoding a command: the command has version 9, but this node knows versions up to 6: upgrade it to the version of the leader
 }

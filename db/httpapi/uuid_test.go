@@ -16,15 +16,15 @@ func TestUUIDsOnAllNodes(t *testing.T) {
 		c.Follower().SetClock(time.Second)
 		a.must("create table u(n, a unique default (uuid4()), b unique default (uuid7()))", insert,
 			"begin", insert, "rollback", "begin", insert, "select uuid7(), uuid()", insert, "commit")
-		for _, test := range [][2]string{{"a", ""}, {"b", "SQLITE_BUSY"}} { // as the manual says
-			a.must("begin concurrent", insert+" returning "+test[0])
+		for _, column := range []string{"a", "b"} {
+			a.must("begin concurrent", insert+" returning "+column)
 			a.another().must("insert into t values(1)")
-			a.fails(test[1], "commit")
+			a.must("commit")
 		}
 		want, _ := c.Leader().Query(driver.LevelLinearizable, "select * from u")
 		for _, n := range c.Nodes() {
 			got, err := n.Query(driver.LevelLinearizable, "select * from u")
-			if err != nil || len(got) != 8 || !reflect.DeepEqual(got, want) {
+			if err != nil || len(got) != 10 || !reflect.DeepEqual(got, want) {
 				c.Errorf("%v has %v, want %v: %v", n, got, want, err)
 			}
 		}

@@ -22,6 +22,8 @@ type generator struct {
 	chacha rand.ChaCha8
 	// nextTick is the earliest time of the next uuid7. A seed resets it, so that no entry depends on an earlier one.
 	nextTick uint64
+	// uuidTime replaces the clock for uuid7, unless it is 0.
+	uuidTime int64
 	// random and randomblob are the SQL functions, whose addresses SQLite has.
 	random, randomblob functionCall
 }

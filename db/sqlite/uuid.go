@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"encoding/hex"
 	"time"
@@ -26,7 +27,7 @@ func (c *Conn) installUUIDs() error {
 		c.resultUUID(tls, ctx, c.generator.uuid4(), Text)
 	}
 	ordered := func(tls *libc.TLS, ctx uintptr, _ int32, _ uintptr) {
-		c.resultUUID(tls, ctx, c.generator.uuid7(c.unixNano()), Text)
+		c.resultUUID(tls, ctx, c.generator.uuid7(cmp.Or(c.generator.uuidTime, c.unixNano())), Text)
 	}
 	for _, f := range []struct {
 		name        string
@@ -46,6 +47,17 @@ func (c *Conn) installUUIDs() error {
 		}
 	}
 	return nil
+}
+
+// SetUUIDTime makes uuid7() use another time than the date functions. The value 0 returns it to their clock.
+func (c *Conn) SetUUIDTime(unixNano int64) { c.generator.uuidTime = unixNano }
+
+// NextUUIDTime returns the earliest time at which uuid7() exceeds all its values since the last seed, or 0 if there are
+// none.
+func (c *Conn) NextUUIDTime() (unixNano int64) {
+	const millisecond = int64(time.Millisecond)
+	tick := int64(c.generator.nextTick)
+	return tick/uuidTicks*millisecond + (tick%uuidTicks*millisecond+uuidTicks-1)/uuidTicks
 }
 
 // unixNano returns the time of Options.Clock, or of the wall clock if the connection has none.

@@ -111,7 +111,6 @@ func TestRetriedInsertCommits(t *testing.T) {
 			{key + " autoincrement", plain, plain, long, 1},
 			{key + " check(id > 0)", plain, plain, long, 1},
 			{key, plain, fire, short, 1},
-			{key, plain, "delete from event where id = (select max(id) from event)", short, 1},
 			{key, with, plain, long, 1},
 			{key, "delete from cause; " + plain, plain, short, 1},
 			{key, "insert or ignore into event(a) values(1)", plain, short, 1},
@@ -149,6 +148,25 @@ func TestPausingInsertsCommit(t *testing.T) {
 			c.Errorf("the transactions commit: %t and %t", first, second)
 		}
 		c.expectNoGaps("event")
+	})
+}
+
+// TestQueueHasNoConflict proves that a producer under the setting commits although a worker has deleted the newest
+// row, and that a client which has seen that row finds the next one by polling.
+func TestQueueHasNoConflict(t *testing.T) {
+	t.Parallel()
+	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
+		c.setTransactions("always-concurrent")
+		producer, worker := c.Client(c.Follower().number), c.Admin()
+		c.must(producer.Exec("create table job(id integer primary key, a); insert into job(a) values(1)"))
+		for seen := 1; seen <= 3; seen++ {
+			c.must(errors.Join(producer.Exec("begin"), producer.Exec("insert into job(a) values(1)"),
+				worker.Exec("delete from job"), producer.Exec("commit")))
+			rows, err := c.Leader().Query(driver.LevelLinearizable, fmt.Sprint("select id from job where id > ", seen))
+			if err != nil || len(rows) != 1 {
+				c.Errorf("after the id %d, polling finds %v: %v", seen, rows, err)
+			}
+		}
 	})
 }
 

@@ -1030,6 +1030,7 @@ type Step struct {
 	Extended      int32       `protobuf:"zigzag32,7,opt,name=extended,proto3" json:"extended,omitempty"` // SQLite's extended result code; zero: it ended well, and
 	RowsAffected  int64       `protobuf:"zigzag64,8,opt,name=rows_affected,json=rowsAffected,proto3" json:"rows_affected,omitempty"`
 	LastInsertId  int64       `protobuf:"zigzag64,9,opt,name=last_insert_id,json=lastInsertId,proto3" json:"last_insert_id,omitempty"`
+	UuidTime      int64       `protobuf:"fixed64,10,opt,name=uuid_time,json=uuidTime,proto3" json:"uuid_time,omitempty"` // replaces time for uuid7(), unless it is zero
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1138,6 +1139,13 @@ func (x *Step) GetRowsAffected() int64 {
 func (x *Step) GetLastInsertId() int64 {
 	if x != nil {
 		return x.LastInsertId
+	}
+	return 0
+}
+
+func (x *Step) GetUuidTime() int64 {
+	if x != nil {
+		return x.UuidTime
 	}
 	return 0
 }
@@ -3394,7 +3402,7 @@ const file_db_command_command_proto_rawDesc = "" +
 	"\x05chain\x18\x02 \x01(\x06H\x00R\x05chain\x88\x01\x01\x12\x17\n" +
 	"\akey_low\x18\x03 \x01(\x06R\x06keyLow\x12\x19\n" +
 	"\bkey_high\x18\x04 \x01(\x06R\akeyHighB\b\n" +
-	"\x06_chain\"\xb5\x02\n" +
+	"\x06_chain\"\xd2\x02\n" +
 	"\x04Step\x127\n" +
 	"\tstatement\x18\x01 \x01(\v2\x17.rsqld.sql.v1.StatementH\x00R\tstatement\x12\x1e\n" +
 	"\tsavepoint\x18\x02 \x01(\tH\x00R\tsavepoint\x12\x1a\n" +
@@ -3405,7 +3413,9 @@ const file_db_command_command_proto_rawDesc = "" +
 	"\x04seed\x18\x06 \x01(\x06R\x04seed\x12\x1a\n" +
 	"\bextended\x18\a \x01(\x11R\bextended\x12#\n" +
 	"\rrows_affected\x18\b \x01(\x12R\frowsAffected\x12$\n" +
-	"\x0elast_insert_id\x18\t \x01(\x12R\flastInsertIdB\x06\n" +
+	"\x0elast_insert_id\x18\t \x01(\x12R\flastInsertId\x12\x1b\n" +
+	"\tuuid_time\x18\n" +
+	" \x01(\x10R\buuidTimeB\x06\n" +
 	"\x04kind\"\t\n" +
 	"\aAbandon\"A\n" +
 	"\aVerdict\x12\x14\n" +

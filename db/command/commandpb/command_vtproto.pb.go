@@ -1005,6 +1005,12 @@ func (m *Step) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		}
 		i -= size
 	}
+	if m.UuidTime != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.UuidTime))
+		i--
+		dAtA[i] = 0x51
+	}
 	if m.LastInsertId != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64((uint64(m.LastInsertId)<<1)^uint64((m.LastInsertId>>63))))
 		i--
@@ -3534,6 +3540,9 @@ func (m *Step) SizeVT() (n int) {
 	}
 	if m.LastInsertId != 0 {
 		n += 1 + protohelpers.SizeOfZigzag(uint64(m.LastInsertId))
+	}
+	if m.UuidTime != 0 {
+		n += 9
 	}
 	n += len(m.unknownFields)
 	return n
@@ -6546,6 +6555,16 @@ func (m *Step) UnmarshalVT(dAtA []byte) error {
 			}
 			v = (v >> 1) ^ uint64((int64(v&1)<<63)>>63)
 			m.LastInsertId = int64(v)
+		case 10:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field UuidTime", wireType)
+			}
+			m.UuidTime = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.UuidTime = int64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -108,7 +108,7 @@ func TestConfigurationOutlivesRestart(t *testing.T) {
 // it; what precedes it is applied, and applying goes on once the program can.
 func TestEntriesThatStop(t *testing.T) {
 	t.Parallel()
-	future := []byte{8, 6} // version 6
+	future := []byte{8, 7} // version 7
 	tests := []struct {
 		name  string
 		entry raft.Entry
@@ -116,7 +116,7 @@ func TestEntriesThatStop(t *testing.T) {
 	}{
 		{"gap", raft.Entry{ID: raft.EntryID{Term: 3, Index: 9}, Kind: raft.EntryNoop}, "entry 3/9 cannot be applied: the next index is 2"},
 		{"kind", raft.Entry{ID: raft.EntryID{Term: 3, Index: 2}, Kind: 77}, "upgrade this node"},
-		{"version", raft.Entry{ID: raft.EntryID{Term: 3, Index: 2}, Data: future}, "the command has version 6, but this node knows versions up to 5"},
+		{"version", raft.Entry{ID: raft.EntryID{Term: 3, Index: 2}, Data: future}, "the command has version 7, but this node knows versions up to 6"},
 		{"garbage", raft.Entry{ID: raft.EntryID{Term: 3, Index: 2}, Data: []byte("garbage")}, "malformed command"},
 		{"configuration", raft.Entry{ID: raft.EntryID{Term: 3, Index: 2}, Kind: raft.EntryConfiguration, Data: []byte("x")}, "not a configuration"},
 	}

@@ -10,6 +10,8 @@ var reasons = []reason{
 	{"testcluster/history", "Transaction.Connection", "the writes of one connection must keep their order"},
 	{"db/dump", "Unmatched", "a node warns of an empty selection before it sends the dump"},
 	{"db/sqlite", "Reads Options.Reads", "only the binding sees a read that hangs"},
+	{"db/sqlite", "Conn.SetUUIDTime Conn.NextUUIDTime", "uuid7() keeps its time when a statement is repeated"},
+	{"db/command/commandpb", "Step.UuidTime Step.GetUuidTime", "all nodes store the UUID that the client has received"},
 	{"db/sqltext", "Nesting.Outermost", "a stream token names the savepoint that ends its transaction"},
 	{"transport/wire/sqlpb", "Error.Rollback Error.GetRollback RollbackReason RollbackReason_name RollbackReason_value " +
 		"RollbackReason_ROLLBACK_REASON_UNSPECIFIED RollbackReason_ROLLBACK_REASON_CONFLICT " +

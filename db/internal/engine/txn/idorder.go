@@ -17,8 +17,10 @@ import (
 //   - A later read of the transaction traverses the table, one of its indexes, or sqlite_sequence. An earlier read has
 //     not seen the larger id, and its repetition proves that this makes no difference.
 //   - Any write of the transaction does so. What it stores is not compared.
-//   - OrderIDs was called, and the id is an INTEGER PRIMARY KEY. It must be exactly SQLite's then, so the deletion of
-//     the largest id is a conflict too.
+//   - OrderIDs was called, and the id is an INTEGER PRIMARY KEY.
+//
+// After the deletion of the newest row, a reserved id is still the largest, and leaves a gap as AUTOINCREMENT does.
+// Before the rule KeptIDs, that is a conflict under OrderIDs, which the workers of a queue cause all the time.
 
 // errIDOrder ends a transaction whose reserved id would make it differ from SQLite.
 var errIDOrder = fmt.Errorf("%w: the largest id", ErrConflict)
@@ -48,7 +50,7 @@ type reservedInsert struct {
 }
 
 // OrderIDs gives a concurrent transaction the keys that it would generate if all transactions ran in the order of their
-// commits. The caller calls it before the first statement.
+// commits, except for gaps after deletions. The caller calls it before the first statement.
 func OrderIDs(t *Transaction) { t.order.followsCommits, t.order.begun = true, time.Now() }
 
 // covers reports whether OrderIDs applies to some ids.

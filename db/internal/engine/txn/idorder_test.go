@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 )
@@ -134,6 +135,52 @@ func TestBothKindsOfIDs(t *testing.T) {
 			if err != nil || x.KeepsLock() {
 				t.Errorf("got %v, and the transaction keeps the lock: %t", err, x.KeepsLock())
 			}
+		}
+	}
+}
+
+// An ordered id survives deletions, but is committed only as the largest of its table, so that polling finds its row.
+func TestOrderedIDAfterDeletion(t *testing.T) {
+	const insert, deleteNewest = "insert into job(v) values('other');", "delete from job where id = 3;"
+	for _, version := range []uint32{8, 9} {
+		d := open(t, version)
+		for _, test := range []struct {
+			key, other string
+			commits    bool
+		}{
+			{"", deleteNewest, version > 8},
+			{"", "delete from job", version > 8},
+			{"", "delete from job;" + insert, version > 8},
+			{"", deleteNewest + insert, true},
+			{"", deleteNewest + insert + insert, false},
+			{"", insert + insert + "delete from job where id < 5", false},
+			{"autoincrement", deleteNewest, true},
+			{"autoincrement", insert + "delete from job", false},
+		} {
+			d.script("drop table if exists job; create table job(id integer primary key " + test.key + ", v);" +
+				strings.Repeat(insert, 3))
+			produce := func() *txn.Transaction {
+				x := d.begin(true, model.SessionValues{})
+				txn.OrderIDs(x)
+				d.check(d.runAll(x, "insert into job(v) values('own')"))
+				return x
+			}
+			x := produce()
+			d.script(test.other)
+			steps, err := x.Finish(t.Context())
+			if (err == nil) != test.commits || err != nil && !errors.Is(err, txn.ErrConflict) {
+				t.Fatalf("version %d, %+v: got %v", version, test, err)
+			}
+			if !test.commits {
+				continue
+			}
+			d.apply(&commandpb.Command{Body: &commandpb.Command_Transaction{Transaction: steps}})
+			next := produce()
+			if next.KeepsLock() {
+				t.Errorf("version %d, %+v: the next producer keeps the lock", version, test)
+			}
+			d.expect(next, 0, "select group_concat(id || v) = '4own,5own' from job where id > 3", 1)
+			next.Kill(errors.New("the test has ended"))
 		}
 	}
 }

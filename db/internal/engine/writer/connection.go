@@ -33,7 +33,7 @@ func (w *Writer) restoreConnection(staleSchema bool) error {
 // setContext sets what an entry sees of its connection: the time, the random numbers and the values of its session come
 // from the entry.
 func (w *Writer) setContext(unixNano int64, key model.RandomKey, seed uint64, v model.SessionValues) {
-	w.StepContext(unixNano, key, seed)
+	w.StepContext(unixNano, 0, key, seed)
 	w.Conn.ForgetViews()
 	if w.uses(sourceState) {
 		w.Conn.SetCounters(v.Counters)

@@ -32,8 +32,9 @@ func (e *FatalError) Error() string { return e.Err.Error() }
 func (e *FatalError) Unwrap() error { return e.Err }
 
 // StepContext sets the time and the random numbers for one step. All other state of the connection results from the
-// preceding steps.
-func (w *Writer) StepContext(unixNano int64, key model.RandomKey, seed uint64) {
+// preceding steps. uuidTime replaces the time for uuid7(), unless it is 0.
+func (w *Writer) StepContext(unixNano, uuidTime int64, key model.RandomKey, seed uint64) {
+	w.Conn.SetUUIDTime(uuidTime)
 	if w.uses(SourceClock) {
 		w.config.Clock.SetUnixNano(unixNano)
 	}
@@ -127,7 +128,7 @@ func (w *Writer) Replay(step *commandpb.Step, key model.RandomKey) error {
 	var err error
 	switch kind := step.Kind.(type) {
 	case *commandpb.Step_Statement:
-		w.StepContext(step.Time, key, step.Seed)
+		w.StepContext(step.Time, step.UuidTime, key, step.Seed)
 		got, err = w.ReplayStatement(kind.Statement, func(*sqlite.Stmt) error { return nil })
 	case *commandpb.Step_Savepoint:
 		err = w.MoveSavepoint(sqltext.Savepoint{Verb: sqltext.SetSavepoint, Name: kind.Savepoint})
