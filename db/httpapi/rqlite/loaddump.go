@@ -85,8 +85,8 @@ func (d *dumpOrder) add(h sqltext.Head) bool {
 	switch table := sqltext.FoldName(h.Name); {
 	case h.Verb.Is("create"):
 		d.create(h)
-	case h.Schema != "" && h.ChangesRows():
-		return false // no dump names the schema
+	case h.Schema != "" && sqltext.FoldName(h.Schema) != "main" && h.ChangesRows():
+		return false // no dump fills a temporary table
 	case h.Verb.Is("insert"):
 		parents, created := d.parents[table]
 		d.inserts, d.lateRows = d.inserts+1, d.lateRows || d.awaited[table]

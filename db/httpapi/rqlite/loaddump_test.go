@@ -31,6 +31,7 @@ func TestLoadOtherDumps(t *testing.T) {
 		}
 		for _, script := range []string{
 			"BEGIN; CREATE TABLE other(a); INSERT INTO animal VALUES(2,8); COMMIT;",
+			"BEGIN; CREATE TABLE main.other(a); INSERT INTO main.animal VALUES(2,8); COMMIT;",
 			"BEGIN; CREATE TABLE other(a); DELETE FROM keeper; COMMIT;",
 			"CREATE TABLE other(a REFERENCES keeper); INSERT INTO other VALUES(8);",
 			"PRAGMA foreign_keys=on; BEGIN; CREATE TABLE other(a REFERENCES keeper); INSERT INTO other VALUES(8); " +
@@ -56,6 +57,7 @@ func TestLoadViolatedKeys(t *testing.T) {
 		owned   = "INSERT INTO animal VALUES(7);"
 		orphan  = "INSERT INTO animal VALUES(8);"
 	)
+	qualified := strings.NewReplacer("TABLE ", "TABLE main.", "INTO ", `INTO "Main".`).Replace
 	many := strings.Repeat(owned, 5000)
 	api := start(t)
 	post := func(path, body string) string { return send(t, api, "POST", path, body).body }
@@ -73,6 +75,9 @@ func TestLoadViolatedKeys(t *testing.T) {
 		"orphan, off":         {"PRAGMA foreign_keys=OFF;", keeper + keepers + animal + orphan, false},
 		"orphan among many":   {"", keeper + "INSERT INTO keeper(id) VALUES(7);" + animal + many + orphan, true},
 		"late table":          {"", animal + owned + keeper + keepers, false},
+		"qualified, late":     {"", qualified(animal + owned + keeper + keepers), false},
+		"qualified, children": {"", qualified(animal + keeper + owned + keepers), false},
+		"qualified, orphan":   {"", qualified(keeper + keepers + animal + orphan), true},
 		"late index":          {"", keeper + keepers + named + "INSERT INTO animal VALUES('Ann');" + index, false},
 		"many children first": {"", animal + keeper + many + orphan + keepers, false},
 	} {
