@@ -186,3 +186,26 @@ func TestLoggedFailuresAreBounded(t *testing.T) {
 		t.Errorf("%d nodes are remembered, want %d", got, maxFailedPeers)
 	}
 }
+
+// A handshake that falls silent is no refusal if its node has connected in the other direction.
+func TestAbandonedHandshake(t *testing.T) {
+	r := newRealm(t)
+	a, b, unconnected := r.start(1), r.start(2), r.start(3)
+	a.SetPeers(addresses([]*node{a, b}))
+	a.awaitConnected(2)
+	for _, test := range []struct {
+		from     *node
+		cause    error
+		refusals int
+	}{
+		{b, &quic.IdleTimeoutError{}, 0},
+		{b, &quic.TransportError{ErrorCode: quic.ProtocolViolation}, 1},
+		{unconnected, &quic.IdleTimeoutError{}, 2},
+	} {
+		a.admission.refuse(test.from.Addr(), handshakeError(test.cause))
+		lines, counted := r.logs.lines("refused a connection"), int(a.counters.refused.Load())
+		if len(lines) != test.refusals || counted != test.refusals {
+			t.Errorf("after %v from node %d, %d are counted and %q logged", test.cause, test.from.self, counted, lines)
+		}
+	}
+}

@@ -183,8 +183,22 @@ func (e *Endpoint) refuse(remote net.Addr, err error) {
 	if e.ctx.Err() != nil || errors.Is(err, errNoMember) {
 		return
 	}
+	// If two nodes dial each other, the slower one cancels its handshake, and QUIC does not tell the other end.
+	if errors.Is(err, errSilent) && e.hasLinkAt(remote) {
+		return
+	}
 	e.counters.refused.Add(1)
 	e.refusals.add(remote, err)
+}
+
+// hasLinkAt reports whether a peer is connected at an address.
+func (e *Endpoint) hasLinkAt(remote net.Addr) bool {
+	for _, l := range *e.links.Load() {
+		if l.conn.RemoteAddr().String() == remote.String() {
+			return true
+		}
+	}
+	return false
 }
 
 // hold registers a connection, so that Close closes it. If Close has begun, hold closes the connection and returns

@@ -41,6 +41,8 @@ var (
 	ErrSnapshotRefused = errors.New("the peer did not install the snapshot")
 )
 
+var errSilent = fmt.Errorf("%w: the other end was silent for too long", ErrLost)
+
 // code is the reason for closing a connection. Other versions use the same numbers, so they must not change.
 type code = quic.ApplicationErrorCode
 
@@ -84,7 +86,7 @@ func explain(err error) error {
 	case errors.As(err, new(*quic.StatelessResetError)):
 		return fmt.Errorf("%w: the other end has given up the connection or was restarted", ErrLost)
 	case errors.As(err, new(*quic.IdleTimeoutError)):
-		return fmt.Errorf("%w: the other end was silent for too long", ErrLost)
+		return errSilent
 	case errors.As(err, new(*quic.HandshakeTimeoutError)):
 		return fmt.Errorf("%w: the handshake was not completed in time", ErrUnreachable)
 	case errors.As(err, &transport):
