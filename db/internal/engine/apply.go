@@ -118,7 +118,7 @@ func (e *Engine) applyAll(
 	return nil
 }
 
-// warnOfCascades logs the drops that may belong to a rebuild outside of a transaction, which nothing can check.
+// warnOfCascades logs the drops that may belong to a rebuild which the writer could not recognize.
 func (e *Engine) warnOfCascades(results []raft.Result) {
 	for _, result := range results {
 		r, _ := result.(*model.Result)

@@ -267,6 +267,28 @@ func TestCascadeIsLogged(t *testing.T) {
 	}
 }
 
+// The guard lets a reload commit, although it could be a rebuild that loses rows.
+func TestCascadeOfTransactionIsLogged(t *testing.T) {
+	t.Parallel()
+	const reload = `drop table p; create table p(id primary key); insert into p select sku from feed;
+		insert into c select sku from feed;`
+	for statements, want := range map[string]int{
+		reload: 1, "delete from p;" + reload: 0, "savepoint s;" + reload + "rollback to s; delete from feed": 0,
+	} {
+		var logged bytes.Buffer
+		options := &slog.HandlerOptions{Level: slog.LevelWarn}
+		e, l := withTable(t, Config{Logger: slog.New(slog.NewTextHandler(&logged, options))})
+		l.must(e, `create table p(id primary key); create table c(p references p on delete cascade);
+			insert into p values (1); insert into c values (1), (1); create table feed as select 7 sku`)
+		x := l.begin(e)
+		x.must(statements)
+		x.finish()
+		if err := l.apply(e)[0].Err; err != nil || strings.Count(logged.String(), "table=p rows=2") != want {
+			t.Errorf("%s returns %v, and logs %q", statements, err, &logged)
+		}
+	}
+}
+
 // A refused copy leaves its transaction open, and one without rows succeeds.
 func TestCopiedNamesInTransaction(t *testing.T) {
 	t.Parallel()

@@ -66,10 +66,10 @@ type Cascade struct {
 	Rows  int64
 }
 
-// AddCascade records a cascade of a script.
+// AddCascade records a cascade of an entry.
 func AddCascade(r *Result, c Cascade) { r.cascades = append(r.cascades, c) }
 
-// Cascades returns those of a script that has succeeded.
+// Cascades returns the cascades of an entry that has succeeded.
 func Cascades(r *Result) []Cascade {
 	if r == nil || r.Err != nil {
 		return nil

@@ -161,7 +161,8 @@ type drop struct {
 	conn    *sqlite.Conn
 	table   storedTable
 	created NewTables
-	// isChecked and isNarrowed report whether the rules CheckedRebuilds and NarrowedRebuilds apply.
+	// isChecked reports that the rule CheckedRebuilds applies, and isNarrowed that NarrowedRebuilds applies without
+	// WidenedRebuilds.
 	isChecked, isNarrowed bool
 	// key is a column of the table to which rows refer. findChild sets it.
 	key string
@@ -171,7 +172,7 @@ func (p *Preparer) newDrop() drop {
 	return drop{
 		conn: p.Conn, table: storedTable{"main", p.Analysis.DroppedTable()}, created: p.NewTables,
 		isChecked:  model.CheckedRebuilds.In(p.Analysis.version),
-		isNarrowed: model.NarrowedRebuilds.In(p.Analysis.version),
+		isNarrowed: model.NarrowedRebuilds.In(p.Analysis.version) && !model.WidenedRebuilds.In(p.Analysis.version),
 	}
 }
 

@@ -102,6 +102,7 @@ func (d *drop) isCopy(other storedTable, columns []string) (bool, error) {
 
 // maySucceed reports whether a table without a common column may take the place of the table. Any of its rows may be a
 // converted one. If it is filled later, it needs a key for the children, which does not refer to the table itself.
+// Only execution version 8 asks this, because the key can be added later too.
 func (d *drop) maySucceed(other storedTable) (bool, error) {
 	rows, err := d.query(fmt.Sprintf(`SELECT 1 WHERE EXISTS (SELECT 1 FROM %s)
 		OR (EXISTS (SELECT 1 FROM builtin.pragma_table_info(?1, ?2) WHERE pk)

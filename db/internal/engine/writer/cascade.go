@@ -147,7 +147,8 @@ func (w *Writer) endCascade(c cascade) (err error) {
 	return nil
 }
 
-// reportCascades adds those under default keys to the result of a script. A later request may put a copy in place.
+// reportCascades adds those under default keys to the result of an entry. A later request may put a copy in place, and
+// what passes for a reload may be a rebuild.
 func (w *Writer) reportCascades(r *model.Result) {
 	for _, c := range w.migration.cascades {
 		var rows int64

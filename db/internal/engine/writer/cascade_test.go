@@ -28,6 +28,10 @@ func TestCascades(t *testing.T) {
 		oneChild = "insert into c select rowid from p limit 1"
 		// Version 7 has the opposite outcome in the cases with this prefix.
 		narrowed = "narrowed: "
+		// So have the versions 7 and 8 with this one.
+		widened  = "widened: "
+		newNames = copied + "drop table p; create table y(p references x on delete cascade);"
+		moveRows = "insert into y select * from c; drop table c;"
 	)
 	for name, test := range map[string]struct {
 		earlier, last string
@@ -97,6 +101,17 @@ func TestCascades(t *testing.T) {
 		"backup as JSON": {"create table x as select json_array(id) doc from p",
 			again + "insert into p select doc ->> 0 from x", true},
 
+		widened + "both moved":                 {"", newNames + moveRows, true},
+		widened + "both moved, requested keys": {"", asked + newNames + moveRows, true},
+		widened + "both moved, late backup": {"", newNames + saved +
+			"drop table c; insert into y select * from b", true},
+		"both moved in time":      {"", copied + "create table y(p references x);" + moveRows + "drop table p", false},
+		"both moved and restored": {"", saved + newNames + "insert into y select * from b;" + moveRows, false},
+		"both moved, no rows":     {"", newNames + "drop table c", false},
+		"both moved after DELETE": {"", strings.Replace(newNames, "drop", "delete from p; drop", 1) + moveRows, false},
+		"child moved to another parent": {"", seeded + "drop table p; create table y(p references x);" +
+			moveRows, false},
+
 		"child folded in": {"", counted + refill + "drop table c", false},
 		"child copied in time": {"", "create table y as select * from c;" + copied + replace +
 			"drop table c", false},
@@ -117,7 +132,8 @@ func TestCascades(t *testing.T) {
 				f.must(schema + test.earlier)
 				file := plainFile(f, asked+schema+test.earlier)
 				err := f.apply(f.request(test.last)).Err
-				isReversed := strings.HasPrefix(name, narrowed) && !f.Follows(model.NarrowedRebuilds)
+				isReversed := strings.HasPrefix(name, narrowed) && !f.Follows(model.NarrowedRebuilds) ||
+					strings.HasPrefix(name, widened) && !f.Follows(model.WidenedRebuilds)
 				if test.loses == isReversed || !f.Follows(model.CheckedRebuilds) {
 					f.check(err)
 					f.check(file.Exec(test.last))

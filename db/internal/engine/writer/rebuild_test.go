@@ -179,11 +179,11 @@ func contentOf(f *fixture, conn *sqlite.Conn) (content []string) {
 	return content
 }
 
-// In version 7 the name of a copy suffices. Later it also needs a row, a key, or a column of the table.
+// From version 7 on, the name of a copy suffices. Only in version 8 it also needs a row, a key, or a column of the table.
 func TestNamedCopy(t *testing.T) {
 	t.Parallel()
 	for definition, posts := range map[string]map[uint32]int64{
-		"(mail)":             {5: 0, 6: 0, 7: 2, 8: 0},
+		"(mail)":             {5: 0, 6: 0, 7: 2, 8: 0, 9: 2},
 		"as select 'x' mail": {6: 0, 7: 2, 8: 2},
 		"(name, a, b)":       {6: 0, 7: 2, 8: 2},
 		"as select 'x' a, id b from user where id = 40":  {6: 0, 7: 2, 8: 2},
@@ -191,7 +191,7 @@ func TestNamedCopy(t *testing.T) {
 		"(k integer primary key, a)":                     {6: 0, 7: 2, 8: 2},
 		"(k primary key, up references user)":            {6: 0, 7: 2, 8: 2},
 		"(k unique)":                                     {6: 0, 7: 2, 8: 2},
-		"(k primary key references User)":                {6: 0, 7: 2, 8: 0},
+		"(k primary key references User)":                {6: 0, 7: 2, 8: 0, 9: 2},
 		"as select -id a from user":                      {6: 2, 7: 2, 8: 2},
 	} {
 		for version, want := range posts {

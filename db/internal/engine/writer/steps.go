@@ -119,6 +119,7 @@ func (w *Writer) transaction(t *commandpb.Transaction, r *model.Result) error {
 		}
 	}
 	r.Statement = 0
+	w.reportCascades(r)
 	return w.checkMigration()
 }
 

@@ -84,11 +84,7 @@ func (w *Writer) checkCascade(l *lineage, c tracedCascade) error {
 		return w.checkSuccessor(l, c, successor)
 	}
 	for i, child := range c.children {
-		heir := l.heir(c.changed[i])
-		if heir == nil {
-			continue
-		}
-		parents, err := w.definitionTexts(parentsOf, heir.name())
+		parents, err := w.finalParents(l, c.changed[i], c.position)
 		if err != nil {
 			return err
 		}
@@ -104,6 +100,26 @@ func (w *Writer) checkCascade(l *lineage, c tracedCascade) error {
 		}
 	}
 	return nil
+}
+
+// finalParents returns the tables to which a child refers at the end of the transaction. If its name is gone, the
+// tables that have received its rows after the statement at a position stand for it.
+func (w *Writer) finalParents(l *lineage, child *tracedTable, position int) (parents []string, err error) {
+	if heir := l.heir(child); heir != nil {
+		return w.definitionTexts(parentsOf, heir.name())
+	}
+	if !w.Follows(model.WidenedRebuilds) {
+		return nil, nil
+	}
+	holders, _ := l.holdersOf(child, position)
+	for _, holder := range holders {
+		names, err := w.definitionTexts(parentsOf, holder.name())
+		if err != nil {
+			return nil, err
+		}
+		parents = append(parents, names...)
+	}
+	return parents, nil
 }
 
 // succession is a cascade with a table that has taken the place of the dropped one.
