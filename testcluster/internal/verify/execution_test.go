@@ -183,7 +183,8 @@ func (n *node) checkVersion7(t *testing.T, execution int) {
 // writeVersion8 stores UUIDs, which execution version 7 lacks. A later program must compute the same ones from the log.
 func (n *node) writeVersion8(t *testing.T) {
 	t.Helper()
-	n.Run(t, "sql", "-c", "INSERT INTO switched VALUES ('uuid', uuid4()), ('uuid', uuid7()), ('uuid', uuid7())")
+	const insert = "INSERT INTO switched VALUES ('uuid', uuid4()), ('uuid', uuid7()), ('uuid', uuid7());"
+	n.Run(t, "sql", "-c", insert+"BEGIN CONCURRENT;"+insert+insert+"COMMIT")
 }
 
 // checkVersion8 checks the results of writeVersion8. The 15th character of a UUID is its version.

@@ -179,7 +179,7 @@ func contentOf(f *fixture, conn *sqlite.Conn) (content []string) {
 	return content
 }
 
-// From version 7 on, the name of a copy suffices. Only in version 8 it also needs a row, a key, or a column of the table.
+// From version 7 on, the name of a copy suffices. Only version 8 also needs a row, a key, or a common column.
 func TestNamedCopy(t *testing.T) {
 	t.Parallel()
 	for definition, posts := range map[string]map[uint32]int64{
