@@ -19,7 +19,7 @@ type application struct {
 }
 
 var applications = map[string]application{
-	"smallbank": smallBank, "read_write": readWrite, "tpcc": tpcc, "gorm": gorm, "queue": queue,
+	"smallbank": smallBank, "read_write": readWrite, "tpcc": tpcc, "gorm": gorm, "queue": queue, "claim": claim,
 }
 
 // A condition is a query with the number that it must return.
