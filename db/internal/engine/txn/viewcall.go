@@ -15,8 +15,9 @@ import (
 const (
 	// viewAfter is the number of statements that a transaction repeats on the writer before it takes a view.
 	viewAfter = 8
-	// maxMisses is the number of wasted executions on views after which a transaction stays on the writer.
-	maxMisses = 3
+	// A miss is a statement that is taken back. It costs a rebase, which missCost statements on the view make up for. A
+	// transaction with maxDebt stays on the writer.
+	missCost, maxDebt = 8, 16
 	// Views take no turns to compute and cannot spill, so they do only small work. maxViewSteps and maxViewTime bound
 	// one call, and maxViewBytes the changed pages.
 	maxViewSteps = 2 * maxRepeated
@@ -36,12 +37,18 @@ var (
 
 // viewing is what a transaction knows about its use of views.
 type viewing struct {
-	// before is the last entry that was pending when the transaction began, or nil. Its client may know that entry from
-	// a follower, so each snapshot must contain it. A later confirmation of the leader then proves that the snapshot
-	// contains all writes before the transaction, as it does for the writer.
-	before *Pending
-	// repeated counts the statements that were due for repetition since the last miss, also if a shortcut omitted them.
-	repeated, misses int
+	// awaited is nil, or an entry that the next snapshot must contain.
+	//
+	// At first it is the last one before the transaction, which its client may know from a follower. A confirmation of
+	// the leader then proves that a snapshot contains all earlier writes, even if it follows the snapshot. After a
+	// miss, it is the last of the entries that may have caused it.
+	awaited *Pending
+	// repeated counts the statements that were due for repetition, also those that a shortcut has omitted.
+	repeated int
+	// debt grows by missCost with each miss, and shrinks by one with each statement that counts.
+	debt int
+	// hasMissed is set from a miss to the next call on the writer.
+	hasMissed bool
 	// mayOwn is false if the transaction has no view.
 	mayOwn atomic.Bool
 	// call is nil unless a statement runs on a view.
@@ -51,7 +58,7 @@ type viewing struct {
 // WantsView reports whether the first statement of a text is likely to succeed with Request.IsUnlocked.
 func (t *Transaction) WantsView(text string) bool {
 	v := &t.viewing
-	if t.keepsLock || v.repeated < t.m.viewAfter || v.misses >= maxMisses || !v.before.isApplied() {
+	if t.keepsLock || v.repeated < t.m.viewAfter || v.debt >= maxDebt || v.hasMissed || !v.awaited.isApplied() {
 		return false
 	}
 	if t.m.current.Load() == t { // the writer has nothing to repeat
@@ -68,13 +75,16 @@ func (t *Transaction) withView(ctx context.Context, text string, f writerFunc) b
 	}
 	ok, err := t.attemptView(ctx, f)
 	if errors.Is(err, errOldSnapshot) {
-		t.viewing.misses++
+		t.viewing.debt += missCost
 		ok, err = t.attemptView(ctx, f)
 	}
-	if errors.Is(err, errUnsuited) {
-		t.viewing.misses = maxMisses
-	} else if err != nil {
-		t.viewing.misses, t.viewing.repeated = t.viewing.misses+1, 0
+	switch v := &t.viewing; {
+	case ok:
+		v.debt--
+	case errors.Is(err, errUnsuited):
+		v.debt = maxDebt
+	case err != nil:
+		v.debt, v.hasMissed = v.debt+missCost, true
 	}
 	if t.Err() != nil {
 		t.m.reservedIDs.Release(t) // f may have reserved some after the end
@@ -101,6 +111,14 @@ func (t *Transaction) ensureSummary(ctx context.Context) bool {
 		return nil
 	})
 	return awaited == nil && err == nil // otherwise withWriter waits, or returns the same error
+}
+
+// returnToWriter precedes each call on the writer.
+func (t *Transaction) returnToWriter() {
+	t.leaveView()
+	if v := &t.viewing; v.hasMissed {
+		v.hasMissed, v.awaited = false, t.m.LastPending()
+	}
 }
 
 // leaveView discards the view of the transaction, if it has one. Any goroutine may call it.
