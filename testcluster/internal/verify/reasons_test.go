@@ -11,6 +11,9 @@ var reasons = []reason{
 	{"db/dump", "Unmatched", "a node warns of an empty selection before it sends the dump"},
 	{"db/sqlite", "Reads Options.Reads", "only the binding sees a read that hangs"},
 	{"db/sqlite", "Conn.SetUUIDTime Conn.NextUUIDTime", "uuid7() keeps its time when a statement is repeated"},
+	{"db/sqlite", "PageLog PrivateOptions Conn.PageLog Conn.BeginPrivate Conn.IsPrivate Conn.TrackPages " +
+		"Conn.FetchedWritten Conn.FetchedAny Conn.CachedChanges Stmt.TrackOnlyLookups",
+		"only the binding reaches the pager, on which the views of transactions rest"},
 	{"db/command/commandpb", "Step.UuidTime Step.GetUuidTime", "all nodes store the UUID that the client has received"},
 	{"db/sqltext", "Nesting.Outermost", "a stream token names the savepoint that ends its transaction"},
 	{"transport/wire/sqlpb", "Error.Rollback Error.GetRollback RollbackReason RollbackReason_name RollbackReason_value " +
