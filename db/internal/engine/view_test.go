@@ -440,3 +440,14 @@ func TestMemoryOfViews(t *testing.T) {
 		commitOnce(x)
 	})
 }
+
+// The shortcut after a miss has the values of the session, also if no statement has run on the writer yet.
+func TestMissKeepsSessionValues(t *testing.T) {
+	t.Parallel()
+	e, l := openShop(t, Config{}, 0)
+	x := l.beginConcurrent(e)
+	txn.SetRequest(x.Transaction, txn.Request{Provisional: true})
+	if _, err := x.try("insert into sale(item) values(-1)"); model.SQLiteCode(err) != sqlite.CodeConstraint {
+		t.Errorf("a row without its parent: %v", err)
+	}
+}

@@ -223,5 +223,6 @@ func (t *Transaction) rebase(v *view) error {
 		return err
 	}
 	t.hasBase, t.base, t.basis, t.isUnvalidated = true, noBase, nil, false
+	t.newest = model.SessionValuesOf(w.Conn)
 	return nil
 }
