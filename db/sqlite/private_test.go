@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A private transaction neither locks the writer out nor commits, and its connection is read-only afterwards.
+// A private transaction checks constraints, but never commits or gets the write lock.
 func TestPrivateTransaction(t *testing.T) {
 	check := func(err error) {
 		t.Helper()
@@ -31,13 +31,13 @@ func TestPrivateTransaction(t *testing.T) {
 	}
 	w := connect(WriterOptions(NewClock()))
 	w.SetCommitHook(func(int) {})
-	check(w.Exec("create table t(a); insert into t values(1)"))
+	check(w.Exec("create table t(a check(a > 0)); insert into t values(1)"))
 	c := connect(PrivateOptions(NewClock()))
 	check(c.BeginPrivate(w.PageLog()))
 	check(c.Exec("insert into t values(2)"))
 	check(w.Exec("insert into t values(3)"))
 	expect(c, "1,2")
-	for _, text := range []string{"commit", "insert into t values(4)"} {
+	for _, text := range []string{"insert into t values(0)", "commit", "begin immediate"} {
 		if c.Exec(text) == nil {
 			t.Errorf("%s succeeds", text)
 		}
