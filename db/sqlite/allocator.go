@@ -60,8 +60,11 @@ type thread struct {
 	// Some functions, such as json_pretty(), check LimitLength only when they have computed the whole value.
 	maxBlock int64
 	tooBig   bool
-	spares   [largestSpareClass + 1]spareList
-	pages    pageGroup
+	// allowance is what may still be allocated, in bytes, if hasAllowance is set.
+	allowance    int64
+	hasAllowance bool
+	spares       [largestSpareClass + 1]spareList
+	pages        pageGroup
 }
 
 // threads contains the threads of all connections with an account. The index is the id modulo the length.
@@ -146,6 +149,10 @@ func (t *thread) charge(bytes int64) bool {
 		t.tooBig = true
 		return false
 	}
+	if t.hasAllowance && bytes > t.allowance {
+		return false
+	}
+	t.allowance -= bytes
 	t.largest = max(t.largest, bytes)
 	return t.take(bytes)
 }

@@ -14,20 +14,24 @@ type pageTracker struct {
 	get     getMethod
 	baseGet uintptr
 	fetched []fetchedPage
+	// ofIDs contains the pages of NoteReservedIDs.
+	ofIDs []uint32
 }
 
 type fetchedPage struct {
 	number uint32
 	// kind is the first byte of the page (https://sqlite.org/fileformat2.html#b_tree_pages), or 0 if it is not known.
 	kind byte
+	// isReadOnly reports that its cursor cannot write.
+	isReadOnly bool
 }
 
-const indexLeafKind, tableLeafKind = 10, 13
+const tableInteriorKind, indexLeafKind, tableLeafKind = 5, 10, 13
 
 func (k *pageTracker) fetch(tls *libc.TLS, pager uintptr, page uint32, out uintptr, flags int32) int32 {
 	rc := function[getMethod](k.baseGet)(tls, pager, page, out, flags)
 	if rc == lib.SQLITE_OK {
-		k.note(fetchedPage{page, *at[byte](at[lib.TPgHdr](*at[uintptr](out)).FpData)})
+		k.note(fetchedPage{page, *at[byte](at[lib.TPgHdr](*at[uintptr](out)).FpData), flags&lib.PAGER_GET_READONLY != 0})
 	}
 	return rc
 }
@@ -42,7 +46,7 @@ func (k *pageTracker) note(page fetchedPage) {
 func (c *Conn) TrackPages() (end func()) {
 	k := &c.vfs.private.tracker
 	p, _ := c.pager()
-	k.get = k.fetch
+	k.get, k.ofIDs = k.fetch, k.ofIDs[:0]
 	k.baseGet, p.FxGet, k.fetched = p.FxGet, pointer(k.get), k.fetched[:0]
 	return func() {
 		if p.FxGet == pointer(k.get) { // SQLite replaces it after an error of the disk
@@ -60,28 +64,39 @@ func (c *Conn) FetchedWritten() bool {
 
 // FetchedAny reports whether one of the tracked pages is in a sorted list.
 func (c *Conn) FetchedAny(pages []uint32) bool {
-	return slices.ContainsFunc(c.vfs.private.tracker.fetched, func(p fetchedPage) bool { return p.isIn(pages) })
-}
-
-func (p fetchedPage) isIn(sorted []uint32) bool {
-	_, found := slices.BinarySearch(sorted, p.number)
-	return found
-}
-
-// TrackOnlyLookups follows an INSERT, and forgets the tracked pages that only gave its rows a place. The leaves in which
-// it may have looked for a key remain: those that the transaction has not changed, and with a unique key those of all
-// indexes.
-func (s *Stmt) TrackOnlyLookups() {
-	k, changed, hasUniqueKey := &s.c.vfs.private.tracker, s.c.CachedChanges(), false
-	for program := range s.programs() {
-		hasUniqueKey = hasUniqueKey || slices.ContainsFunc(program, func(o operation) bool {
-			return o.opcode == lib.OP_NoConflict
-		})
-	}
-	k.fetched = slices.DeleteFunc(k.fetched, func(p fetchedPage) bool {
-		if p.kind == indexLeafKind {
-			return !hasUniqueKey && p.isIn(changed)
-		}
-		return p.kind != tableLeafKind || p.isIn(changed)
+	return slices.ContainsFunc(c.vfs.private.tracker.fetched, func(p fetchedPage) bool {
+		_, found := slices.BinarySearch(pages, p.number)
+		return found
 	})
+}
+
+// NoteReservedIDs says that the pages tracked so far have given an INSERT its ids, and that no newer row has these.
+func (c *Conn) NoteReservedIDs() {
+	k := &c.vfs.private.tracker
+	for _, p := range k.fetched {
+		k.ofIDs = append(k.ofIDs, p.number)
+	}
+}
+
+// TrackOnlyLookups follows an INSERT without a query, and forgets the tracked pages that only gave its rows a place.
+// Those remain in which it may have looked for a parent, a unique key or a rowid. All remain if it has a trigger.
+func (s *Stmt) TrackOnlyLookups() {
+	k, programs, hasUniqueKey := &s.c.vfs.private.tracker, 0, false
+	for program := range s.programs() {
+		programs++
+		hasUniqueKey = slices.ContainsFunc(program, func(o operation) bool { return o.opcode == lib.OP_NoConflict })
+	}
+	if programs > 1 {
+		return
+	}
+	isLookup := func(p fetchedPage) bool {
+		switch {
+		case p.kind == indexLeafKind:
+			return p.isReadOnly || hasUniqueKey
+		case len(k.ofIDs) == 0:
+			return p.kind == tableLeafKind || p.kind == tableInteriorKind
+		}
+		return p.kind == tableLeafKind && p.isReadOnly && !slices.Contains(k.ofIDs, p.number)
+	}
+	k.fetched = slices.DeleteFunc(k.fetched, func(p fetchedPage) bool { return !isLookup(p) })
 }

@@ -27,7 +27,10 @@ import (
 const shopTables = `create table t(a); create table item(id integer primary key, stock, name);
 insert into item select value, 0, format('%0150d', value) from generate_series(1, 3000);
 create table sale(id integer primary key, item references item); create table tag(name unique);
-create table event(id integer primary key autoincrement, v); create virtual table words using fts5(a)`
+create table event(id integer primary key autoincrement, v); create virtual table words using fts5(a);
+create table taken(item); create trigger take after insert on taken begin
+	update item set stock = iif(stock < 0, raise(abort, 'sold out'), stock) where id = new.item;
+end`
 
 const noViews = math.MaxInt
 
@@ -116,6 +119,9 @@ func TestViewsSeeOtherWriters(t *testing.T) {
 		{sell, "insert into sale select max(id) + 5, 7 from sale", sell},
 		{"insert into t values(1)", "insert into t(rowid) values(-#)", "insert into t values((select count(*) from t)) returning a"},
 		{"select count(*) from words('x')", "insert into words values('y')", "select count(*) from words('y')"},
+		{"", "update item set stock = -1 where id = 2 + # % 8", "insert into taken values(2 + # % 8)"},
+		{"", "delete from item where id = 10 + # % 8", "insert into sale(item) values(10 + # % 8)"},
+		{"insert into t(rowid) values(-#)", "insert into event values(-#, 1)", "insert into event values(-#, 2)"},
 		{"", "analyze", "select stock from item where id = 5"},
 	}
 	outcomes := func(viewAfter int) (list []string) {
@@ -218,6 +224,19 @@ func TestViewsWaitForOtherWriters(t *testing.T) {
 	}
 }
 
+// A statement that had to queue for the write lock leaves the opening of a view to the next one.
+func TestViewsOpenWithoutLock(t *testing.T) {
+	t.Parallel()
+	e, l := openShop(t, Config{}, 0)
+	x := l.beginConcurrent(e)
+	txn.SetRequest(x.Transaction, txn.Request{IsUnlocked: true})
+	_, err := x.try("select 1")
+	x.must("select 1")
+	if !errors.Is(err, txn.ErrNeedsLock) || e.txns.Views().Len() != 0 {
+		t.Errorf("got %v, and then %d views", err, e.txns.Views().Len())
+	}
+}
+
 // A client may know an entry from a follower before the leader has applied it, so no snapshot may lack it.
 func TestSnapshotsFollowEarlierEntries(t *testing.T) {
 	t.Parallel()
@@ -309,7 +328,7 @@ func TestViewsHideFailedReads(t *testing.T) {
 	}
 }
 
-// The changes of a view stay in memory, also beyond the size of its cache, and so do its journals and sorts.
+// The changes of a view stay in memory, also beyond the size of its cache, and so do its journals.
 func TestViewsWriteToNoFile(t *testing.T) {
 	t.Parallel()
 	var disk faultSwitch
@@ -325,7 +344,7 @@ func TestViewsWriteToNoFile(t *testing.T) {
 	for range 12 {
 		x.must("insert into t values(randomblob(100000))")
 	}
-	x.must("select count(*) from (select a from t order by a limit 99); savepoint s; delete from t; rollback to s")
+	x.must("savepoint s; update t set a = randomblob(100000) where rowid < 3; rollback to s")
 	if _, err := x.try("insert or rollback into item(id) values(1)"); !errors.Is(err, txn.ErrNeedsLock) {
 		t.Errorf("an error on the view: %v", err)
 	}
@@ -435,7 +454,7 @@ func TestMemoryOfViews(t *testing.T) {
 		expect("beside a large request", 0)
 		budget.Requests.Free(large)
 		l.beginOnView(e)
-		time.Sleep(6 * time.Second)
+		time.Sleep(31 * time.Second)
 		expect("after a pause", 0)
 		commitOnce(x)
 	})
@@ -449,5 +468,26 @@ func TestMissKeepsSessionValues(t *testing.T) {
 	txn.SetRequest(x.Transaction, txn.Request{Provisional: true})
 	if _, err := x.try("insert into sale(item) values(-1)"); model.SQLiteCode(err) != sqlite.CodeConstraint {
 		t.Errorf("a row without its parent: %v", err)
+	}
+}
+
+// Large values and large schemas would take too much memory if each view had them, so they stay on the writer.
+func TestViewsStaySmall(t *testing.T) {
+	t.Parallel()
+	e, l := openShop(t, Config{}, 0)
+	x := l.beginOnView(e)
+	if got := x.must("select length(randomblob(3000000))"); got != "3000000" || txn.IsOnView(x.Transaction) {
+		t.Errorf("a large value has %s bytes, on a view: %t", got, txn.IsOnView(x.Transaction))
+	}
+	commitOnce(x)
+	l.beginOnView(e)
+	for i := range 150 {
+		l.script(numbered("create table t#(a unique, b unique, c unique)", i))
+	}
+	l.apply(e)
+	x = l.beginConcurrent(e)
+	x.must("delete from t")
+	if txn.IsOnView(x.Transaction) {
+		t.Error("a large schema has a view")
 	}
 }

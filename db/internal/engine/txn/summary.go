@@ -24,13 +24,13 @@ type summary struct {
 }
 
 // summarize stores the summary of the speculative state, which ends with the steps of a transaction unless they are
-// nil. The caller holds the write lock too.
-func (h *Hold) summarize(finished *commandpb.Transaction) {
+// nil. It returns false if the database can have no views. The caller holds the write lock too.
+func (h *Hold) summarize(finished *commandpb.Transaction) bool {
 	p, w := &h.m.views, h.writer
 	log := w.Conn.PageLog()
-	if log == nil {
+	if log == nil || w.Conn.SchemaObjects() > maxViewObjects {
 		p.Outdate()
-		return
+		return false
 	}
 	s := &summary{
 		source: source{log, h.origin()}, pages: w.Conn.CachedChanges(), lastIDs: make(map[string]int64),
@@ -43,6 +43,7 @@ func (h *Hold) summarize(finished *commandpb.Transaction) {
 	}
 	p.summary.Store(s)
 	p.end(closed, func(v *view) bool { return v.source != s.source })
+	return true
 }
 
 // noteFinished follows the last call of a transaction that commits. It precedes the release of its ids and row locks.

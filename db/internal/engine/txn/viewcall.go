@@ -9,6 +9,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/share"
+	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
@@ -104,7 +105,9 @@ func (t *Transaction) ensureSummary(ctx context.Context) bool {
 	}
 	awaited, err := t.onSpeculation(ctx, func(_ context.Context, h *Hold) error {
 		t.m.latest.Store(t)
-		h.summarize(nil)
+		if !h.summarize(nil) {
+			t.viewing.debt = maxDebt
+		}
 		if t.Err() != nil {
 			h.remove(t)
 		}
@@ -189,7 +192,7 @@ func (t *Transaction) callView(ctx context.Context, v *view, isNew bool, f write
 	if err == nil {
 		err = t.runOnView(ctx, w, f)
 	}
-	if err != nil && !isSmall() {
+	if err != nil && !isSmall() || model.SQLiteCode(err) == sqlite.CodeNoMem {
 		return errUnsuited
 	}
 	return err

@@ -16,11 +16,8 @@ import (
 
 // viewCall is the state of a statement on a view.
 type viewCall struct {
-	// summary and rowID, the last inserted one, are those with which it has begun.
+	// summary is the one with which it has begun.
 	summary *summary
-	rowID   int64
-	// hasReserved reports that its ids follow those of all entries.
-	hasReserved bool
 	// isVirtual reports that it uses a virtual table. These have caches, so its pages do not show all that it has read.
 	isVirtual bool
 	// rowBytes is the size of its result.
@@ -34,7 +31,6 @@ func (t *Transaction) runOnView(ctx context.Context, w *writer.Writer, f writerF
 	}
 	steps, bytes, history, savepoints := t.steps, t.bytes, t.readSet, t.savepoints
 	call, worked := t.viewing.call, w.AllSteps()
-	call.rowID = w.Conn.LastInsertRowID()
 	endTracking := w.Conn.TrackPages()
 	err := cmp.Or(f(ctx, w), model.OfEnvironment(w.Conn.TakeRefusal()))
 	endTracking()
@@ -55,15 +51,12 @@ func (t *Transaction) runOnView(ctx context.Context, w *writer.Writer, f writerF
 	return nil
 }
 
-// noteOnView follows the execution of a statement on a view.
-func (t *Transaction) noteOnView(w *writer.Writer, stmt *sqlite.Stmt, text string) {
-	call := t.viewing.call
+// noteExecution follows the execution of the statement.
+func (c *viewCall) noteExecution(stmt *sqlite.Stmt, text string) {
 	used, _ := stmt.Trees()
-	call.isVirtual = used == math.MaxUint64
-	// Each insert of others changes the last page of its table, and so would drive this one from its view. That page
-	// matters to a plain insert only if it has taken its id from there.
-	hasOwnID := call.hasReserved || w.Conn.LastInsertRowID() == call.rowID
-	if hasOwnID && sqltext.ParseInsert(text) != nil && !hasSubquery(text) {
+	c.isVirtual = used == math.MaxUint64
+	// Each insert of others changes the last page of its table, and so would drive this one from its view.
+	if sqltext.ParseInsert(text) != nil && !hasSubquery(text) {
 		stmt.TrackOnlyLookups()
 	}
 }
@@ -81,15 +74,14 @@ func hasSubquery(text string) bool {
 // lastID returns the id after which an insert may reserve ids, given the largest one on its connection. The caller
 // holds ReservedIDs.mu, so the ids of each other transaction are either reserved or in the summary.
 func (t *Transaction) lastID(w *writer.Writer, ids writer.NewIDs) (int64, error) {
-	call := t.viewing.call
-	if call == nil {
+	if t.viewing.call == nil {
 		return ids.Last, nil
 	}
 	s := t.m.views.summary.Load()
 	if s == nil {
 		return 0, errNeedsWriter
 	}
-	call.hasReserved = true
+	w.Conn.NoteReservedIDs()
 	err := s.checkPages(w.Conn)
 	// The larger of the two leaves a gap if the newest row was deleted, which only overlapping transactions may do.
 	if newest, isKnown := s.lastIDs[ids.Table]; err != nil && isKnown && t.m.open.Load() > 1 && !t.order.covers(ids) {

@@ -14,7 +14,9 @@ import (
 
 const (
 	// viewIdleTime is the time without a statement after which a view is closed, also if its transaction is open.
-	viewIdleTime = 5 * time.Second
+	viewIdleTime = 30 * time.Second
+	// maxViewObjects is the size of the largest schema with views. Each view parses and keeps all of it.
+	maxViewObjects = 600
 	// oldFrames is how far the write-ahead log may have grown since a snapshot that DiscardOld spares.
 	oldFrames = 1024
 )
@@ -47,6 +49,8 @@ type view struct {
 	busy      chan struct{}
 	interrupt context.CancelFunc
 	fate      fate
+	// isOpening is set during the first use.
+	isOpening bool
 }
 
 // source is what a connection was opened for. The log ends when the settings or the statistics change.
@@ -97,7 +101,7 @@ func (p *Views) acquire(t *Transaction, user share.User, interrupt context.Cance
 			v = x
 		}
 	}
-	if v == nil {
+	if v == nil && !t.request.isRetry {
 		v = p.add(s.source, user)
 	}
 	if v == nil {
@@ -113,10 +117,13 @@ func (p *Views) acquire(t *Transaction, user share.User, interrupt context.Cance
 
 // add returns a further view, or nil if the node has none to spare. The caller holds p.mu.
 func (p *Views) add(s source, user share.User) *view {
+	if slices.ContainsFunc(p.all, func(v *view) bool { return v.isOpening }) {
+		return nil // many at once would take all cores, while the writer can serve their transactions
+	}
 	if budget := p.config.Memory; budget.Room() < budget.Capacity()/4 || p.config.ViewPool.Take(user, 1) != nil {
 		return nil
 	}
-	v := &view{user: user, source: s}
+	v := &view{user: user, source: s, isOpening: true}
 	v.idle = time.AfterFunc(viewIdleTime, func() { p.end(closed, func(x *view) bool { return x == v }) })
 	p.all = append(p.all, v)
 	return v
@@ -141,7 +148,7 @@ func (p *Views) release(v *view, f fate) {
 		p.config.ViewPool.Free(v.user, 1)
 		return
 	}
-	v.busy, v.fate = nil, kept
+	v.busy, v.fate, v.isOpening = nil, kept, false
 	v.idle.Reset(viewIdleTime)
 }
 
@@ -150,6 +157,7 @@ func (p *Views) carryOut(v *view, f fate) fate {
 	if v.w == nil {
 		return closed
 	}
+	v.w.Conn.RenewAllowance()
 	if f == discarded && v.w.RollBack(&v.w.State) == nil {
 		return discarded
 	}

@@ -35,6 +35,7 @@ func (e *FatalError) Unwrap() error { return e.Err }
 // preceding steps. uuidTime replaces the time for uuid7(), unless it is 0.
 func (w *Writer) StepContext(unixNano, uuidTime int64, key model.RandomKey, seed uint64) {
 	w.Conn.SetUUIDTime(uuidTime)
+	w.Conn.RenewAllowance()
 	if w.uses(SourceClock) {
 		w.config.Clock.SetUnixNano(unixNano)
 	}
