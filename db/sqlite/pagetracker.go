@@ -31,7 +31,8 @@ const tableInteriorKind, indexLeafKind, tableLeafKind = 5, 10, 13
 func (k *pageTracker) fetch(tls *libc.TLS, pager uintptr, page uint32, out uintptr, flags int32) int32 {
 	rc := function[getMethod](k.baseGet)(tls, pager, page, out, flags)
 	if rc == lib.SQLITE_OK {
-		k.note(fetchedPage{page, *at[byte](at[lib.TPgHdr](*at[uintptr](out)).FpData), flags&lib.PAGER_GET_READONLY != 0})
+		content := at[lib.TPgHdr](*at[uintptr](out)).FpData
+		k.note(fetchedPage{page, *at[byte](content), flags&lib.PAGER_GET_READONLY != 0})
 	}
 	return rc
 }
@@ -59,7 +60,9 @@ func (c *Conn) TrackPages() (end func()) {
 // FetchedWritten reports whether the writer may have written one of the tracked pages since the snapshot.
 func (c *Conn) FetchedWritten() bool {
 	v := c.vfs.private
-	return slices.ContainsFunc(v.tracker.fetched, func(p fetchedPage) bool { return v.log.hasWritten(p.number, v.frames) })
+	return slices.ContainsFunc(v.tracker.fetched, func(p fetchedPage) bool {
+		return v.log.hasWritten(p.number, v.frames)
+	})
 }
 
 // FetchedAny reports whether one of the tracked pages is in a sorted list.

@@ -280,7 +280,8 @@ var settingUses = []optionUse{
 		copyAfter(deleteNan)},
 	{steps("rsqld set sql.like_blobs.scratch=on", "select x'61' like 'a';\n.use scratch\nselect x'61' like 'a'"),
 		exactly("0\n1")},
-	{steps("rsqld set sql.quoted_strings.scratch=off", `write f select "Größe"`, "!rsqld sql --database scratch -f f"),
+	{steps("rsqld set sql.quoted_strings.scratch=off", `write f select "Größe"`,
+		"!rsqld sql --database scratch -f f"),
 		containing("no such column")},
 	{steps("rsqld set sql.recursive_triggers.scratch=on", ".use scratch\ncreate table t(n);"+
 		"create trigger down after insert on t when new.n begin insert into t values(new.n - 1); end;"+

@@ -53,7 +53,7 @@ func TestLongTransactionsOverlap(t *testing.T) {
 				}
 			}
 			if executions < writes || executions > 8*writes || locks > writes {
-				c.Errorf("%v: %d reads and writes each took %v locks, and %v executions", level, writes, locks, executions)
+				c.Errorf("%v: %d increments took %v locks and %v executions", level, writes, locks, executions)
 			}
 		})
 	}

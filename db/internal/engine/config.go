@@ -81,8 +81,8 @@ type Config struct {
 	Guard interface{ Check() error }
 	// Logger logs changes of state. The default is slog.Default.
 	Logger *slog.Logger
-	// Fault makes file operations of the writer, its views and the checkpointer fail. It is used in tests. For the files
-	// of named databases, it receives the path instead of the base name.
+	// Fault makes file operations of the writer, its views and the checkpointer fail. It is used in tests. For the
+	// files of named databases, it receives the path instead of the base name.
 	Fault sqlite.FaultFunc
 }
 

@@ -91,7 +91,8 @@ func TestInterleavedWritesRunFewTimes(t *testing.T) {
 			if opened := e.txns.Views().Len(); opened != views || views > 0 && executed > 5*sent {
 				t.Errorf("%d statements: %d views, and %d executions of %d writes", statements, opened, executed, sent)
 			}
-			if got := rowsOf(t, e, "select sum(stock) + (select count(*) from sale) from item"); got != fmt.Sprint(sent) {
+			got := rowsOf(t, e, "select sum(stock) + (select count(*) from sale) from item")
+			if got != fmt.Sprint(sent) {
 				t.Errorf("%s of %d writes are stored", got, sent)
 			}
 		}
@@ -105,7 +106,8 @@ func TestViewsSeeOtherWriters(t *testing.T) {
 	const sell, note = "insert into sale(item) values(7) returning id", "insert into event(v) values(1) returning id"
 	cases := []struct{ first, other, then string }{
 		{"", "update item set stock = stock + 1 where id = 900", "select stock from item where id = 900"},
-		{"", "update item set stock = stock + 1 where id = 1", "update item set stock = stock * 2 where id = 1 returning *"},
+		{"", "update item set stock = stock + 1 where id = 1",
+			"update item set stock = stock * 2 where id = 1 returning *"},
 		{"", "delete from item where id = 1000 + #", "update item set stock = 1 where id = 1000 + # returning id"},
 		{sell, "delete from item where id = 2000 + #", "insert into sale(item) values(2000 + #)"},
 		{"insert into tag values('a#')", "insert into tag values('#')", "insert into tag values('#')"},
@@ -117,7 +119,8 @@ func TestViewsSeeOtherWriters(t *testing.T) {
 		{"", "savepoint s; insert into sale values(1000000, 7); rollback to s; insert into t values(1)", sell},
 		{sell, "insert into sale values(1000000, 7); delete from sale where id = 1000000", sell},
 		{sell, "insert into sale select max(id) + 5, 7 from sale", sell},
-		{"insert into t values(1)", "insert into t(rowid) values(-#)", "insert into t values((select count(*) from t)) returning a"},
+		{"insert into t values(1)", "insert into t(rowid) values(-#)",
+			"insert into t values((select count(*) from t)) returning a"},
 		{"select count(*) from words('x')", "insert into words values('y')", "select count(*) from words('y')"},
 		{"", "update item set stock = -1 where id = 2 + # % 8", "insert into taken values(2 + # % 8)"},
 		{"", "delete from item where id = 10 + # % 8", "insert into sale(item) values(10 + # % 8)"},
@@ -196,8 +199,8 @@ func TestViewsKeepLargeTransactionsSafe(t *testing.T) {
 		return n
 	}
 	for i, text := range []string{
-		"update item set stock = 1 where id = #", "select sum(stock) from item where id < 500", "select zeroblob(40000)",
-		"update item set stock = #", "insert into event(v) values(zeroblob(3000000))",
+		"update item set stock = 1 where id = #", "select sum(stock) from item where id < 500",
+		"select zeroblob(40000)", "update item set stock = #", "insert into event(v) values(zeroblob(3000000))",
 	} {
 		if got, want := safeFrom(0, text, i%2 == 0), safeFrom(noViews, text, i%2 == 0); got != want {
 			t.Errorf("%s: the transaction keeps the lock after %d statements, want %d", text, got, want)
@@ -415,7 +418,8 @@ func TestRestoreClosesViews(t *testing.T) {
 	t.Parallel()
 	e, l := openShop(t, Config{}, 0)
 	x := l.beginOnView(e)
-	l.restore(prepare(t, foreign(t, nil, "create table item(id integer primary key, stock); insert into item values(1, 0)")))
+	l.restore(prepare(t, foreign(t, nil, "create table item(id integer primary key, stock)",
+		"insert into item values(1, 0)")))
 	l.apply(e)
 	if _, err := x.try("select 1"); !errors.Is(err, txn.ErrConflict) || e.txns.Views().Len() != 0 {
 		t.Errorf("after the restore: %v, and %d views", err, e.txns.Views().Len())

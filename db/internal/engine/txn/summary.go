@@ -7,7 +7,7 @@ import (
 
 // summary tells views what the pending entries change, which no snapshot contains. It never changes after it is stored.
 //
-// The commit of a concurrent transaction leaves a summary at no extra cost, because the writer then contains all
+// The commit of a concurrent transaction leaves a summary at little cost, because the writer then contains all
 // pending entries and the new one. Any other write outdates the summary. The next statement that wants a view then
 // takes the write lock, and executes the pending entries on the writer.
 //

@@ -26,7 +26,7 @@ const (
 	maxViewBytes = 2 << 20
 )
 
-// ErrNeedsLock reports that a call with Request.IsUnlocked had no effect. The caller takes the write lock and repeats it.
+// ErrNeedsLock reports that a call with Request.IsUnlocked had no effect. The caller repeats it with the write lock.
 var ErrNeedsLock = errors.New("the statement needs the write lock")
 
 // These errors say why the result of a statement on a view does not count. No client gets an error from a view.
