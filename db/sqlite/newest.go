@@ -84,6 +84,11 @@ var newest = Table{
 			Variable: lib.OP_Variable, Destroy: lib.OP_Destroy, FkCounter: lib.OP_FkCounter, Next: lib.OP_Next,
 			Prev: lib.OP_Prev, Transaction: lib.OP_Transaction,
 		},
+		Private: Private{
+			LogFlags: FieldOf(&walState, &walState.FreadOnly), ReadOnlyLog: lib.WAL_RDONLY,
+			ReadOnlyTree: lib.BTS_READ_ONLY, ReadOnlyPage: lib.PAGER_GET_READONLY,
+			NoSpill: lib.SPILLFLAG_OFF, NoConflict: lib.OP_NoConflict,
+		},
 		Planner: Planner{
 			Clause: FieldOf(&indexInfo, &indexInfo.FpWC), Outer: FieldOf(&clause, &clause.FpOuter),
 			Terms: FieldOf(&clause, &clause.Fa), NTerms: FieldOf(&clause, &clause.FnTerm),

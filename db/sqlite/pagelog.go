@@ -20,9 +20,9 @@ type PageLog struct {
 }
 
 // PageLog returns the log of a writer with a commit hook, which lasts until ForgetPages. It is nil if the file can have
-// no private transactions. They rely on how the pager works, which is tested only for the newest library.
+// no private transactions.
 func (c *Conn) PageLog() *PageLog {
-	if c.lib != Newest || !c.beginWatch() {
+	if c.lib.Extended.Private == (Private{}) || !c.beginWatch() {
 		return nil
 	}
 	w := c.vfs.pages

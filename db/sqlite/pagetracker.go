@@ -10,6 +10,7 @@ import (
 // pageTracker lists the pages that a statement of a private transaction fetches. If the writer has changed none of
 // them since the snapshot, the statement would have had the same result there.
 type pageTracker struct {
+	readOnlyFlag int32
 	// During TrackPages, get replaces the method baseGet. Otherwise baseGet is 0.
 	get     getMethod
 	baseGet uintptr
@@ -32,7 +33,7 @@ func (k *pageTracker) fetch(tls *libc.TLS, pager uintptr, page uint32, out uintp
 	rc := function[getMethod](k.baseGet)(tls, pager, page, out, flags)
 	if rc == lib.SQLITE_OK {
 		content := at[lib.TPgHdr](*at[uintptr](out)).FpData
-		k.note(fetchedPage{page, *at[byte](content), flags&lib.PAGER_GET_READONLY != 0})
+		k.note(fetchedPage{page, *at[byte](content), flags&k.readOnlyFlag != 0})
 	}
 	return rc
 }
@@ -85,9 +86,10 @@ func (c *Conn) NoteReservedIDs() {
 // Those remain in which it may have looked for a parent, a unique key or a rowid. All remain if it has a trigger.
 func (s *Stmt) TrackOnlyLookups() {
 	k, programs, hasUniqueKey := &s.c.vfs.private.tracker, 0, false
+	noConflict := s.c.lib.Extended.Private.NoConflict
 	for program := range s.programs() {
 		programs++
-		hasUniqueKey = slices.ContainsFunc(program, func(o operation) bool { return o.opcode == lib.OP_NoConflict })
+		hasUniqueKey = slices.ContainsFunc(program, func(o operation) bool { return o.opcode == noConflict })
 	}
 	if programs > 1 {
 		return

@@ -156,6 +156,7 @@ type Statement struct {
 type Extended struct {
 	Opcodes Opcodes
 	Planner Planner
+	Private Private
 
 	// Fields of sqlite3.
 	Statements             Field[uintptr] // pVdbe
@@ -183,6 +184,16 @@ type Extended struct {
 	StmtExplain func(tls *libc.TLS, stmt uintptr, mode int32) int32
 	StrICmp     func(tls *libc.TLS, a, b uintptr) int32
 	TraceV2     func(tls *libc.TLS, db uintptr, events uint32, callback, arg uintptr) int32
+}
+
+// Private contains what private transactions use. The tables of releases up to 0.7.0 lack it, and so have none.
+type Private struct {
+	LogFlags     Field[uint8] // Wal.readOnly
+	ReadOnlyLog  uint8        // WAL_RDONLY
+	ReadOnlyTree uint16       // BTS_READ_ONLY
+	ReadOnlyPage int32        // PAGER_GET_READONLY
+	NoSpill      uint8        // SPILLFLAG_OFF
+	NoConflict   byte         // the opcode
 }
 
 // Planner contains what generate_series uses of the query planner. The tables of releases up to 0.6.0 lack it.

@@ -14,7 +14,7 @@ var reasons = []reason{
 		"uuid7() keeps its time when a statement is repeated"},
 	{"db/sqlite", "PageLog PrivateOptions Conn.PageLog Conn.BeginPrivate Conn.IsPrivate Conn.TrackPages " +
 		"Conn.FetchedWritten Conn.FetchedAny Conn.CachedChanges Stmt.TrackOnlyLookups Conn.NoteReservedIDs " +
-		"Conn.RenewAllowance Conn.SchemaObjects",
+		"Conn.RenewAllowance Conn.SchemaObjects Private Extended.Private",
 		"only the binding reaches the pager, on which the views of transactions rest"},
 	{"db/command/commandpb", "Step.UuidTime Step.GetUuidTime", "all nodes store the UUID that the client has received"},
 	{"db/sqltext", "Nesting.Outermost", "a stream token names the savepoint that ends its transaction"},
