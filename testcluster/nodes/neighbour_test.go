@@ -49,6 +49,7 @@ var drillSteps = []drillStep{
 	{name: "a truncated file", run: func(d *drill) { d.damage(whole.Truncated) }},
 	{name: "the file of another database", run: func(d *drill) { d.damage(whole.Foreign) }},
 	{name: "trials", pools: []string{"trials"}, run: (*drill).useUpTrials},
+	{name: "views", pools: []string{"views"}, run: (*drill).useUpViews},
 	{name: "an endless write", computes: true, run: (*drill).writeEndlessly},
 	{name: "turns", pools: []string{"turns"}, computes: true, run: (*drill).useUpTurns},
 	{name: "compilations", pools: []string{"compilations", "long compilations"}, computes: true, run: (*drill).useUpCompilations},
@@ -284,6 +285,23 @@ func (d *drill) hold(of *driver.Connector, verb string) error {
 		err = results.Err()
 	}
 	return err
+}
+
+// More transactions want a view than any node has. Those without one get no error either.
+func (d *drill) useUpViews() {
+	const transactions, inserts = 70, 7
+	var conns []*driver.Conn
+	for range transactions {
+		conns = append(conns, d.session(d.shop))
+	}
+	mustRun(d, conns[0], "create table viewed(a)")
+	texts := slices.Repeat([]string{"insert into viewed values(1)"}, inserts)
+	for _, text := range slices.Concat([]string{"begin concurrent"}, texts, []string{"commit"}) {
+		for _, conn := range conns {
+			mustRun(d, conn, text)
+		}
+	}
+	mustRun(d, conns[0], "drop table viewed")
 }
 
 func (d *drill) useUpFeeds() {
