@@ -122,7 +122,7 @@ func TestSecondHangupLetsNodeClose(t *testing.T) {
 func TestLimitsOfFeedAreNamed(t *testing.T) {
 	for flag, says := range map[string]string{
 		"--changes-max-bytes=4MiB": "--changes-max-bytes 4194304: give 64MiB or more",
-		"--changes-clients=-1":     "--changes-clients -1",
+		"--changes-clients=-1":     "--changes-clients may not be negative",
 	} {
 		withNodes(`start --listen 127.0.0.1:0 --data "`+t.TempDir()+`" `+flag).expect(t, exitUsage, "", says)
 	}
