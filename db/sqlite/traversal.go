@@ -31,21 +31,6 @@ func (s *Stmt) Traversed() (roots []int32) {
 	return roots
 }
 
-// TraversesWritten reports whether the statement or its triggers write a stored tree that they traverse.
-func (s *Stmt) TraversesWritten() bool {
-	roots, codes := s.Traversed(), &s.c.lib.Extended.Opcodes
-	if len(roots) == 0 || roots[0] == AnyTree {
-		return false
-	}
-	writes := func(o operation) bool { return o.opcode == codes.OpenWrite && slices.Contains(roots, o.p2) }
-	for program := range s.programs() {
-		if slices.ContainsFunc(program, writes) {
-			return true
-		}
-	}
-	return false
-}
-
 // rootOf returns the root page on which a program has last opened a cursor. An intermediate result has none.
 func (codes *Opcodes) rootOf(program []operation, cursor int32) (root int32, isStored bool) {
 	for _, o := range slices.Backward(program) {

@@ -49,10 +49,10 @@ func TestVersion7HasNoUUIDs(t *testing.T) {
 const uuidLines = `create table line(n, id default (uuid7()), at default current_timestamp);
 	create table other(id default (uuid7()), at default current_timestamp)`
 
-// Timestamps follow the commits in both versions. In version 8 uuid7() does too, and release 0.7.0 can read the entry.
-func TestUUIDKeepsItsTime(t *testing.T) {
+// Timestamps follow the commits in both versions. So does an unseen uuid7(). Release 0.7.0 can read version 8.
+func TestUnseenUUIDMoves(t *testing.T) {
 	t.Parallel()
-	for version, want := range map[uint32]string{8: "3|0", 9: "3|3"} {
+	for _, version := range []uint32{8, 9} {
 		l, e := openAt(t, version)
 		l.must(e, uuidLines)
 		x := l.beginConcurrent(e)
@@ -75,7 +75,7 @@ func TestUUIDKeepsItsTime(t *testing.T) {
 		// The first 13 characters are the milliseconds.
 		got := rowsOf(t, e, `select sum(line.at >= (select max(at) from other)),
 			sum(substr(line.id, 1, 13) < substr(other.id, 1, 13)) from line join other on line.rowid = other.rowid`)
-		if got != want {
+		if want := "3|0"; got != want {
 			t.Errorf("version %d: got %s late timestamps and early UUIDs, want %s", version, got, want)
 		}
 		l.must(e, "insert into other default values")

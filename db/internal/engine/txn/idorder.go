@@ -68,10 +68,10 @@ func (o *idOrder) add(in reservedInsert) {
 }
 
 // checkTraversal follows the first execution of a statement, which may have compiled it again for its arguments. It
-// returns errIDOrder if the statement may have seen that the transaction was overtaken.
+// returns a conflict if the statement may have seen that the transaction was overtaken.
 func (t *Transaction) checkTraversal(stmt *sqlite.Stmt, writes bool) error {
 	o, precedesInserts := &t.order, writes && !t.keepsLock
-	if len(o.inserts) == 0 && !precedesInserts {
+	if len(o.inserts) == 0 && t.uuids.next == 0 && !precedesInserts {
 		return nil
 	}
 	roots := stmt.Traversed()
@@ -87,7 +87,8 @@ func (t *Transaction) checkTraversal(stmt *sqlite.Stmt, writes bool) error {
 			return err
 		}
 	}
-	return nil
+	t.uuids.addTraversed(roots)
+	return t.checkUUIDOrder()
 }
 
 // checkLargestID precedes the repetition of a write. It returns errIDOrder if the write must have the largest id of

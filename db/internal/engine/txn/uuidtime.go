@@ -2,6 +2,9 @@ package txn
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
+	"math"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -9,19 +12,23 @@ import (
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
-// Timestamps follow the commits, so a repetition moves all statements of a transaction to one later time. If uuid7()
-// moved with them, its values would lose their order, and each one that the client has received would be a conflict.
-// So it keeps the time of the first execution, as random() keeps its seed. A step records that time only if it differs
-// from the step's own.
+// Timestamps follow the commits, so a repetition moves all statements of a transaction to one later time. Values of
+// uuid7() would lose their order that way, so a step has a separate time for them.
 //
-// The exception is a write that may build on the newest row of its own table, like the next balance of a ledger. Its
-// repetition reads the rows that were committed meanwhile, and no result shows that. With an older key than theirs,
-// its update would be lost. So its values move behind the last commit, and with them all later ones.
+// Stored values move behind the last commit, one statement after the other, as long as that changes no result. Once it
+// would, the client has seen one, and the transaction keeps all of them. Kept values are like reserved ids: if a larger
+// one is committed first, and the transaction traverses that table, it has a conflict. See idorder.go.
 
 // uuidTick is at least the time, in nanoseconds, that uuid7() tells apart.
 const uuidTick = 250
 
-// postpone moves a step to a time, unless its own is later.
+var (
+	// errUUIDsSeen asks for another attempt of a call, which will not move the values.
+	errUUIDsSeen = errors.New("moving the values of uuid7() has changed a result")
+	errUUIDOrder = fmt.Errorf("%w: the largest uuid7() of a table", ErrConflict)
+)
+
+// postpone moves a step to a time, unless its own is later. That does not affect uuid7().
 func postpone(w *writer.Writer, step *commandpb.Step, earliest int64) {
 	if step.Time < earliest && step.UuidTime == 0 && w.Follows(model.KeptUUIDs) {
 		step.UuidTime = step.Time
@@ -29,13 +36,16 @@ func postpone(w *writer.Writer, step *commandpb.Step, earliest int64) {
 	step.Time = max(step.Time, earliest)
 }
 
-// uuidOrder makes uuid7() increase from statement to statement. The clock alone does not: it can stand still, and many
-// values of one statement run ahead of it.
+// uuidOrder contains what a transaction knows about the order of its values of uuid7().
 type uuidOrder struct {
-	// next is the earliest time whose values exceed all earlier ones of the transaction.
-	next int64
-	// followsCommits is set from the first write on whose values move.
-	followsCommits bool
+	// next is the earliest time whose values exceed all earlier ones. The clock alone does not ensure that: it can
+	// stand still, and many values of one statement run ahead of it.
+	next    int64
+	areKept bool
+	// overtaken has the trees that have a kept value and a larger committed one, and blamed is a write to them.
+	// traversed has those in which that matters. Both are sets like those of Stmt.Trees.
+	overtaken, traversed uint64
+	blamed               Label
 }
 
 // timeAt returns Step.UuidTime for a new statement.
@@ -53,18 +63,56 @@ func (o *uuidOrder) advance(w *writer.Writer) {
 	}
 }
 
-// moves follows the first execution of a write, and reports whether it has values that follow the commits.
-func (o *uuidOrder) moves(w *writer.Writer, stmt *sqlite.Stmt) bool {
-	if w.Conn.NextUUIDTime() == 0 || !w.Follows(model.KeptUUIDs) {
-		return false
+// addTraversed takes the result of Stmt.Traversed.
+func (o *uuidOrder) addTraversed(roots []int32) {
+	for _, root := range roots {
+		o.traversed |= 1 << (root & 63)
+		if root == sqlite.AnyTree {
+			o.traversed = math.MaxUint64
+		}
 	}
-	o.followsCommits = o.followsCommits || stmt.TraversesWritten()
-	return o.followsCommits
 }
 
-// place makes the values of a step follow those so far.
-func (o *uuidOrder) place(step *commandpb.Step) {
-	if cmp.Or(step.UuidTime, step.Time) < o.next {
-		step.UuidTime = o.next
+// checkUUIDOrder returns errUUIDOrder if the transaction may depend on having the largest value, and no longer has.
+func (t *Transaction) checkUUIDOrder() error {
+	if t.uuids.overtaken&t.uuids.traversed == 0 {
+		return nil
+	}
+	t.readSet.conflicting = t.uuids.blamed
+	return errUUIDOrder
+}
+
+// uuidMove is the move of the values in one repetition.
+type uuidMove struct {
+	// next is the earliest time for the values of the next write.
+	next int64
+	// former has the UuidTime that the moved steps had.
+	former map[*commandpb.Step]int64
+}
+
+// placeUUIDs precedes the repetition of a statement.
+func (t *Transaction) placeUUIDs(w *writer.Writer, r observed, m *uuidMove) error {
+	switch at := cmp.Or(r.step.UuidTime, r.step.Time); {
+	case r.isRead || !w.Follows(model.KeptUUIDs):
+	case r.uuidTrees == 0 && at < m.next: // a trigger may yet give it some
+		r.step.UuidTime = m.next
+	case !t.uuids.areKept && at < m.next:
+		if m.former == nil {
+			m.former = make(map[*commandpb.Step]int64)
+		}
+		m.former[r.step], r.step.UuidTime = r.step.UuidTime, m.next
+	case t.uuids.areKept && t.viewing.call == nil: // only the writer executes entries
+		if trees := r.uuidTrees & w.TreesWithUUIDsAfter(at); trees != 0 {
+			t.uuids.overtaken, t.uuids.blamed = t.uuids.overtaken|trees, r.label
+		}
+		return t.checkUUIDOrder()
+	}
+	return nil
+}
+
+// takeBack follows a repetition that has not succeeded.
+func (m *uuidMove) takeBack() {
+	for step, at := range m.former {
+		step.UuidTime = at
 	}
 }

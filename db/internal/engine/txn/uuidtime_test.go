@@ -1,25 +1,111 @@
 package txn_test
 
 import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// Each entry of a ledger builds on the newest one, so the last balance is the sum in any serial order.
-func TestLedgerWithUUIDs(t *testing.T) {
-	const add = "insert into ledger(n) select n + 1 from ledger order by id desc limit 1"
-	d := open(t, model.NewestVersion)
-	d.script("create table ledger(id primary key default (uuid7()), n) without rowid; insert into ledger values('', 0)")
-	x := d.begin(true, model.SessionValues{})
-	for i := range int64(8) {
-		d.check(d.runAll(x, add))
-		other := &commandpb.Script{Statements: []*sqlpb.Statement{{Sql: add}}}
-		d.apply(&commandpb.Command{Time: (i + 1) * int64(time.Second), Body: &commandpb.Command_Script{Script: other}})
+const (
+	ledger = `create table ledger(id primary key default (uuid7()), n) without rowid; insert into ledger values('', 0);
+create table unrelated(id primary key default (uuid7()))`
+	balance   = "(select n from ledger where n not null order by id desc limit 1)"
+	addOne    = "insert into ledger(n) select 1 + " + balance
+	unrelated = "insert into unrelated default values"
+)
+
+// interleave runs a concurrent transaction, and another write after its statement with the index at. It reports
+// whether the transaction has committed. A second passes before each statement.
+func (d *database) interleave(statements []string, at int, other string) bool {
+	v, now := model.SessionValues{}, int64(d.engine.Applied())*int64(time.Minute)
+	x := d.begin(true, v)
+	txn.SetRequest(x, txn.Request{Provisional: true})
+	for i, sql := range statements {
+		now += int64(time.Second)
+		r, _, err := x.Run(d.t.Context(), txn.StepOptions{UnixNano: now}, sql, new(model.Arguments))
+		if !errors.Is(err, txn.ErrConflict) { // Finish returns it again
+			d.check(err)
+		}
+		if r.Rows != nil {
+			d.check(r.Rows.Close())
+		}
+		if i == at {
+			now += int64(time.Second)
+			script := &commandpb.Script{Statements: []*sqlpb.Statement{{Sql: other}}}
+			d.apply(&commandpb.Command{Time: now, Body: &commandpb.Command_Script{Script: script}})
+		}
 	}
-	d.apply(d.finish(x, model.SessionValues{}))
-	d.expect(d.begin(false, model.SessionValues{}), 0, "select n from ledger order by id desc limit 1", 16)
+	steps, err := x.Finish(d.t.Context())
+	if errors.Is(err, txn.ErrConflict) {
+		return false
+	}
+	d.check(err)
+	d.apply(&commandpb.Command{SessionValues: v.Message(), Body: &commandpb.Command_Transaction{Transaction: steps}})
+	return true
+}
+
+func (d *database) expectBalance(want int64) {
+	d.t.Helper()
+	x := d.begin(false, model.SessionValues{})
+	d.expect(x, 0, "select "+balance, want)
+	x.Kill(errors.New("it has only read"))
+}
+
+// Each row of a ledger builds on the newest one, so the last balance is the sum of the commits in any serial order. A
+// conflict needs both a key that the client has seen, and another insert into the ledger.
+func TestLedgerWithUUIDs(t *testing.T) {
+	for _, addTwo := range []string{
+		addOne + "#;" + addOne,
+		"insert into ledger(n) select value + " + balance + " from json_each('[2]')#",
+		"insert into ledger(n) values(null)#; update ledger set n = 2 + " + balance + " where n is null",
+		"insert into other select " + balance + "; insert into ledger(n) select 2 + a from other#; delete from other",
+	} {
+		for _, show := range []string{"", " returning 1", " returning hex(id)", "; select max(id) from ledger"} {
+			for _, viewAfter := range []int{0, 100} {
+				text := strings.ReplaceAll(addTwo, "#", show)
+				t.Run(fmt.Sprint(viewAfter, text), func(t *testing.T) {
+					d, sum, statements := open(t, model.NewestVersion), int64(0), strings.Split(text, ";")
+					d.script(ledger)
+					txn.SetViewAfter(d.Manager, viewAfter)
+					for at := range statements {
+						sum++
+						for _, other := range []string{addOne, unrelated} {
+							if d.interleave(statements, at, other) {
+								sum += 2
+							} else if other == unrelated || !strings.Contains(show, "id") {
+								t.Errorf("%q after statement %d is a conflict", other, at)
+							}
+							d.expectBalance(sum)
+						}
+					}
+				})
+			}
+		}
+	}
+}
+
+// A consumer that polls by id gets each row whose key the producer has not seen.
+func TestUUIDsFollowCommits(t *testing.T) {
+	const insert = "insert into ledger(n) values(1)"
+	for text, newest := range map[string]int64{
+		insert:                        1,
+		insert + " returning n":       1,
+		"insert into other values(1)": 1, // its trigger stores a key only in the repetition
+		insert + " returning id":      2,
+	} {
+		d := open(t, model.NewestVersion)
+		d.script(ledger + "; create trigger late after insert on other when " + balance + " begin " + insert + "; end")
+		if !d.interleave(slices.Repeat([]string{text}, 2), 1, "insert into ledger(n) values(2)") {
+			t.Errorf("%s has a conflict", text)
+		}
+		d.expectBalance(newest)
+	}
 }

@@ -132,6 +132,9 @@ func (w *Writer) runMetered(stmt *sqlite.Stmt, steps func() error) error {
 		w.config.Activity.BeginStatement()
 		defer func() { w.config.Activity.endStatement(stmt.Steps()) }()
 	}
+	if w.effects != nil {
+		defer w.noteUUIDs(stmt)
+	}
 	w.Conn.Watch(w.effects, w.Follows(model.ChainedEffects))
 	defer w.Conn.Watch(nil, false)
 	return w.meter.run(steps)
