@@ -18,12 +18,13 @@ func TestDumpOfNamedTables(t *testing.T) {
 			c.Fatal(err)
 		}
 		a := &application{t: c.T, api: leaderAPI(c), token: rows[0][0].(string)}
-		for _, name := range []string{"order", "order_items", "orderXitems", "100% Käse", `a\b`} {
+		for _, name := range []string{"order", "order_items", "orderXitems", "100% Käse", `a\b`, " x"} {
 			a.must(`create table "` + name + `"(a)`)
 		}
 		content := regexp.MustCompile(`(?m)^(?:CREATE TABLE.*?"(.*)"|-- (warning.*))`)
 		for query, want := range map[string]string{
 			"order,order_items":          "order;order_items",
+			"+x":                         " x",
 			"order,+ORDER_ITEMS":         "order;order_items",
 			"100%25+Käse&tables=a%5Cb":   `100% Käse;a\b`,
 			"ordres,order,x%0Adrop+view": `warning: no table or view matches "ordres";warning: no table or view matches "x\ndrop view";order`,
