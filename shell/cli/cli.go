@@ -18,9 +18,10 @@ import (
 // Exit codes.
 const (
 	exitOK          = 0
-	exitFailed      = 1 // an SQL statement or the command failed
-	exitUsage       = 2 // wrong usage, or no connection
-	exitRemoved     = 3 // the node was removed from its cluster and cannot start again
+	exitFailed      = 1   // an SQL statement or the command failed
+	exitUsage       = 2   // wrong usage, or no connection
+	exitRemoved     = 3   // the node was removed from its cluster and cannot start again
+	exitHungUp      = 129 // not 0, so that a supervisor restarts a server after a SIGHUP that was meant as a reload
 	exitInterrupted = 130
 )
 
@@ -54,6 +55,9 @@ func (x *exit) Error() string {
 }
 
 func (x *exit) Unwrap() error { return x.cause }
+
+// errHungUp ends a server that has stopped because of SIGHUP.
+var errHungUp error = &exit{code: exitHungUp}
 
 // usageError returns an error in the use of the program.
 func usageError(format string, args ...any) error {

@@ -66,7 +66,7 @@ over a configuration file.
 }
 
 const exitCodes = `Exit codes: 0 done, 1 SQL or the command failed, 2 usage or no connection, 3 the node was removed from
-its cluster, 130 interrupted.
+its cluster, 129 SIGHUP, 130 interrupted.
 `
 
 func printHelp(w io.Writer, c command) {

@@ -70,7 +70,7 @@ func (e *Environment) proxy(ctx context.Context, address, listen string, o httpa
 	if err != nil {
 		return usageError("%w", err)
 	}
-	attached, stopHangups := e.untilSignal(ctx, nil, syscall.SIGHUP)
+	attached, stopHangups := e.untilSignal(ctx, errHungUp, syscall.SIGHUP)
 	defer stopHangups() // not earlier, because a terminal that closes can send it twice
 	running, stop := e.untilSignal(attached, nil, os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -88,7 +88,11 @@ func (e *Environment) proxy(ctx context.Context, address, listen string, o httpa
 	<-running.Done()
 	stop() // a second signal ends the process immediately
 	o.Logger.Info("stopping")
-	return closeHTTP(ctx, api, server)
+	err = closeHTTP(ctx, api, server)
+	if err == nil && errors.Is(context.Cause(running), errHungUp) {
+		return errHungUp
+	}
+	return err
 }
 
 // hasParameter reports whether a DSN sets a key.

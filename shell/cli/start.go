@@ -218,7 +218,7 @@ func (e *Environment) start(ctx context.Context, config db.Config, o startOption
 	case <-signals:
 		return abort()
 	case <-hangups:
-		return abort()
+		return cmp.Or(abort(), errHungUp)
 	}
 	if r.err != nil {
 		return openError(r.err)
@@ -233,7 +233,7 @@ func (e *Environment) start(ctx context.Context, config db.Config, o startOption
 	case <-signals:
 		return e.closeNode(r.node, signals, config.Logger)
 	case <-hangups:
-		return e.closeNode(r.node, signals, config.Logger)
+		return cmp.Or(e.closeNode(r.node, signals, config.Logger), errHungUp)
 	case <-r.node.Done():
 		why := cmp.Or(r.node.Err(), errors.New("the node stopped"))
 		why = errors.Join(why, e.closeNode(r.node, signals, config.Logger))

@@ -113,7 +113,7 @@ func TestSecondHangupLetsNodeClose(t *testing.T) {
 		w.signal(syscall.SIGHUP) <- syscall.SIGHUP
 		synctest.Wait()
 		close(n.free)
-		if got := <-code; got != 0 {
+		if got := <-code; got != 129 {
 			t.Errorf("the program exits with %d", got)
 		}
 	})

@@ -35,7 +35,8 @@ func TestHangup(t *testing.T) {
 			return p
 		}
 		p := serve("env", "--default-signal=HUP", Binary) // the test itself may run under nohup
-		if err := errors.Join(p.Signal(syscall.SIGHUP), p.Wait()); err != nil {
+		err := errors.Join(p.Signal(syscall.SIGHUP), p.Wait())
+		if exit, is := errors.AsType[*exec.ExitError](err); !is || exit.ExitCode() != 129 {
 			t.Errorf("%s after SIGHUP: %v", args[0], err)
 		}
 		p = serve("nohup", Binary)
