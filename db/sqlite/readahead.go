@@ -23,8 +23,8 @@ type readAhead struct {
 }
 
 // breakEven is the part of a large window that costs as much in single pages as the whole in one request. A cloud
-// volume transfers 8 to 30 pages in the time that it charges for a request.
-const breakEven = maxWindow / 8
+// volume transfers 4 to 30 pages in the time that it charges for a request.
+const breakEven = maxWindow / 4
 
 // maxCredit is what a walk may waste when its tree becomes scattered.
 const maxCredit = 4 * maxWindow
