@@ -1,6 +1,10 @@
 package sqlite
 
-import lib "modernc.org/sqlite/lib"
+import (
+	"iter"
+
+	lib "modernc.org/sqlite/lib"
+)
 
 // frameHeader is the size in bytes that a page has more in the write-ahead log.
 const frameHeader = 24
@@ -47,11 +51,21 @@ func (c *Conn) Footprint() (f Footprint) {
 		return f
 	}
 	frames, committed := c.logFrames(p)
-	for page := at[lib.TPCache](p.FpPCache).FpDirty; page != 0; page = at[lib.TPgHdr](page).FpDirtyNext {
+	for range dirtyPagesOf(p) {
 		frames++
 	}
 	f.Log, f.Changed = frames*(p.FpageSize+frameHeader), (frames-committed)*(p.FpageSize+frameHeader)
 	return f
+}
+
+// dirtyPagesOf returns the numbers of the changed pages in a pager's cache.
+func dirtyPagesOf(p *lib.TPager) iter.Seq[uint32] {
+	return func(yield func(uint32) bool) {
+		page := at[lib.TPCache](p.FpPCache).FpDirty
+		for page != 0 && yield(at[lib.TPgHdr](page).Fpgno) {
+			page = at[lib.TPgHdr](page).FpDirtyNext
+		}
+	}
 }
 
 // logFrames returns the length of the write-ahead log with and without the frames of the open write transaction.

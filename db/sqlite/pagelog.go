@@ -3,8 +3,6 @@ package sqlite
 import (
 	"slices"
 	"sync/atomic"
-
-	lib "modernc.org/sqlite/lib"
 )
 
 // recentFrames is the number of frames whose pages a PageLog knows exactly.
@@ -64,9 +62,5 @@ func (l *PageLog) hasWritten(page uint32, since uint64) bool {
 // include those of statements that it has undone.
 func (c *Conn) CachedChanges() (pages []uint32) {
 	p, _ := c.pager()
-	for page := at[lib.TPCache](p.FpPCache).FpDirty; page != 0; page = at[lib.TPgHdr](page).FpDirtyNext {
-		pages = append(pages, at[lib.TPgHdr](page).Fpgno)
-	}
-	slices.Sort(pages)
-	return pages
+	return slices.Sorted(dirtyPagesOf(p))
 }

@@ -11,9 +11,8 @@ import (
 // them since the snapshot, the statement would have had the same result there.
 type pageTracker struct {
 	readOnlyFlag int32
-	// During TrackPages, get replaces the method baseGet. Otherwise baseGet is 0.
-	get     getMethod
-	baseGet uintptr
+	// During TrackPages, the hook adds to fetched.
+	getHook
 	fetched []fetchedPage
 	// ofIDs contains the pages of NoteReservedIDs.
 	ofIDs []uint32
@@ -27,7 +26,7 @@ type fetchedPage struct {
 	isReadOnly bool
 }
 
-const tableInteriorKind, indexLeafKind, tableLeafKind = 5, 10, 13
+const indexInteriorKind, tableInteriorKind, indexLeafKind, tableLeafKind = 2, 5, 10, 13
 
 func (k *pageTracker) fetch(tls *libc.TLS, pager uintptr, page uint32, out uintptr, flags int32) int32 {
 	rc := function[getMethod](k.baseGet)(tls, pager, page, out, flags)
@@ -47,15 +46,9 @@ func (k *pageTracker) note(page fetchedPage) {
 // TrackPages notes the pages that a private transaction fetches until end is called, and forgets earlier ones.
 func (c *Conn) TrackPages() (end func()) {
 	k := &c.vfs.private.tracker
-	p, _ := c.pager()
-	k.get, k.ofIDs = k.fetch, k.ofIDs[:0]
-	k.baseGet, p.FxGet, k.fetched = p.FxGet, pointer(k.get), k.fetched[:0]
-	return func() {
-		if p.FxGet == pointer(k.get) { // SQLite replaces it after an error of the disk
-			p.FxGet = k.baseGet
-		}
-		k.baseGet = 0
-	}
+	k.get, k.fetched, k.ofIDs = k.fetch, k.fetched[:0], k.ofIDs[:0]
+	k.install(c)
+	return func() { k.remove(c) }
 }
 
 // FetchedWritten reports whether the writer may have written one of the tracked pages since the snapshot.
@@ -83,7 +76,8 @@ func (c *Conn) NoteReservedIDs() {
 }
 
 // TrackOnlyLookups follows an INSERT without a query, and forgets the tracked pages that only gave its rows a place.
-// Those remain in which it may have looked for a parent, a unique key or a rowid. All remain if it has a trigger.
+// Those remain in which it may have looked for a parent, a unique key or a rowid. All remain if it has a trigger, or
+// if its table refers to itself.
 func (s *Stmt) TrackOnlyLookups() {
 	k, programs, hasUniqueKey := &s.c.vfs.private.tracker, 0, false
 	noConflict := s.c.lib.Extended.Private.NoConflict
@@ -91,12 +85,12 @@ func (s *Stmt) TrackOnlyLookups() {
 		programs++
 		hasUniqueKey = slices.ContainsFunc(program, func(o operation) bool { return o.opcode == noConflict })
 	}
-	if programs > 1 {
+	if programs > 1 || s.readsFilled() {
 		return
 	}
 	isLookup := func(p fetchedPage) bool {
 		switch {
-		case p.kind == indexLeafKind:
+		case p.kind == indexLeafKind, p.kind == indexInteriorKind: // both contain keys
 			return p.isReadOnly || hasUniqueKey
 		case len(k.ofIDs) == 0:
 			return p.kind == tableLeafKind || p.kind == tableInteriorKind
@@ -104,4 +98,18 @@ func (s *Stmt) TrackOnlyLookups() {
 		return p.kind == tableLeafKind && p.isReadOnly && !slices.Contains(k.ofIDs, p.number)
 	}
 	k.fetched = slices.DeleteFunc(k.fetched, func(p fetchedPage) bool { return !isLookup(p) })
+}
+
+// readsFilled reports whether the statement may read a tree that it fills, apart from sqlite_sequence in its preamble.
+func (s *Stmt) readsFilled() bool {
+	codes, filled := &s.c.lib.Extended.Opcodes, s.FilledTrees()
+	for _, o := range s.c.lib.program(s.handle) {
+		if o.opcode == codes.Transaction {
+			break
+		}
+		if o.opcode == codes.OpenRead && filled&(1<<(o.p2&63)) != 0 {
+			return true
+		}
+	}
+	return false
 }

@@ -42,3 +42,14 @@ func (s *Stmt) FilledTrees() (filled uint64) {
 	}
 	return filled
 }
+
+// TreeSet converts a result of Stmt.Traversed to a set like those of Stmt.Trees.
+func TreeSet(roots []int32) (trees uint64) {
+	for _, root := range roots {
+		if root == AnyTree {
+			return math.MaxUint64
+		}
+		trees |= 1 << (root & 63)
+	}
+	return trees
+}

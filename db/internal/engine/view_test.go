@@ -28,6 +28,7 @@ const shopTables = `create table t(a); create table item(id integer primary key,
 insert into item select value, 0, format('%0150d', value) from generate_series(1, 3000);
 create table sale(id integer primary key, item references item); create table tag(name unique);
 create table event(id integer primary key autoincrement, v); create virtual table words using fts5(a);
+create table node(id integer primary key, up references node); insert into node(id) select id from item limit 20;
 create table taken(item); create trigger take after insert on taken begin
 	update item set stock = iif(stock < 0, raise(abort, 'sold out'), stock) where id = new.item;
 end`
@@ -125,6 +126,8 @@ func TestViewsSeeOtherWriters(t *testing.T) {
 		{"", "update item set stock = -1 where id = 2 + # % 8", "insert into taken values(2 + # % 8)"},
 		{"", "delete from item where id = 10 + # % 8", "insert into sale(item) values(10 + # % 8)"},
 		{"insert into t(rowid) values(-#)", "insert into event values(-#, 1)", "insert into event values(-#, 2)"},
+		{"insert into node(up) values(1)", "delete from node where id = 2 + # % 8",
+			"insert into node(up) values(2 + # % 8)"},
 		{"", "analyze", "select stock from item where id = 5"},
 	}
 	outcomes := func(viewAfter int) (list []string) {
