@@ -20,7 +20,8 @@ import (
 //   - OrderIDs was called, and the id is an INTEGER PRIMARY KEY.
 //
 // After the deletion of the newest row, a reserved id is still the largest, and leaves a gap as AUTOINCREMENT does.
-// Before the rule KeptIDs, that is a conflict under OrderIDs, which the workers of a queue cause all the time.
+// The workers of a queue cause that all the time. So under OrderIDs it is a conflict only if a write queries the table,
+// as for max(id) + 1, or before the rule KeptIDs.
 
 // errIDOrder ends a transaction whose reserved id would make it differ from SQLite.
 var errIDOrder = fmt.Errorf("%w: the largest id", ErrConflict)
@@ -36,6 +37,8 @@ type idOrder struct {
 	inserts []reservedInsert
 	// traversed contains the root pages that writes have traversed.
 	traversed []int32
+	// queried has the trees of the writes with a query, after OrderIDs.
+	queried uint64
 }
 
 // reservedInsert is a statement whose ids follow ids.Last.
@@ -43,10 +46,10 @@ type reservedInsert struct {
 	statement *sqlpb.Statement
 	label     Label
 	ids       writer.NewIDs
-	// isAutomatic reports that the statement leaves the ids to SQLite.
-	isAutomatic bool
+	// isAutomatic reports that the statement leaves the ids to SQLite, and isNext that they began without a gap.
+	isAutomatic, isNext bool
 
-	orderMatters, isOvertaken bool
+	orderMatters, isOvertaken, hasGap bool
 }
 
 // OrderIDs gives a concurrent transaction the keys that it would generate if all transactions ran in the order of their
@@ -56,15 +59,23 @@ func OrderIDs(t *Transaction) { t.order.followsCommits, t.order.begun = true, ti
 // covers reports whether OrderIDs applies to some ids.
 func (o *idOrder) covers(ids writer.NewIDs) bool { return o.followsCommits && ids.AreKeys }
 
-// HasReservedKeys reports whether a text has reserved ids to which OrderIDs applies.
+// HasReservedKeys reports whether a text has reserved ids or UUIDs to which OrderIDs applies.
 func HasReservedKeys(t *Transaction, l Label) bool {
-	return slices.ContainsFunc(t.order.inserts, func(in reservedInsert) bool { return in.label == l && in.ids.AreKeys })
+	return slices.Contains(t.uuids.returning, l) ||
+		slices.ContainsFunc(t.order.inserts, func(in reservedInsert) bool { return in.label == l && in.ids.AreKeys })
 }
 
 // add remembers an insert before its first execution.
 func (o *idOrder) add(in reservedInsert) {
 	in.orderMatters = o.covers(in.ids) || in.ids.AppearIn(o.traversed)
 	o.inserts = append(o.inserts, in)
+}
+
+// noteQueries precedes the first execution of a write.
+func (o *idOrder) noteQueries(sql string, of trees) {
+	if o.followsCommits && hasSubquery(sql) {
+		o.queried |= of.used
+	}
 }
 
 // checkTraversal follows the first execution of a statement, which may have compiled it again for its arguments. It
@@ -87,7 +98,7 @@ func (t *Transaction) checkTraversal(stmt *sqlite.Stmt, writes bool) error {
 			return err
 		}
 	}
-	t.uuids.addTraversed(roots)
+	t.uuids.traversed |= sqlite.TreeSet(roots)
 	return t.checkUUIDOrder()
 }
 
@@ -104,12 +115,14 @@ func (t *Transaction) checkLargestID(w *writer.Writer, s *sqlpb.Statement) error
 		return err
 	}
 	in.isOvertaken = last > in.ids.Last || in.isAutomatic && last < in.ids.Last
+	in.hasGap = in.isNext && last < in.ids.Last
 	return t.checkOrder(in)
 }
 
 // checkOrder blames the insert for a conflict, so that its text takes turns from now on.
 func (t *Transaction) checkOrder(in *reservedInsert) error {
-	if !in.isOvertaken || !in.orderMatters {
+	showsGap := in.hasGap && t.order.covers(in.ids) && in.ids.Trees()&t.order.queried != 0
+	if !showsGap && (!in.isOvertaken || !in.orderMatters) {
 		return nil
 	}
 	if t.viewing.call != nil { // only the writer decides

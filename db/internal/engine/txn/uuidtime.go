@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -17,7 +18,8 @@ import (
 //
 // Stored values move behind the last commit, one statement after the other, as long as that changes no result. Once it
 // would, the client has seen one, and the transaction keeps all of them. Kept values are like reserved ids: if a larger
-// one is committed first, and the transaction traverses that table, it has a conflict. See idorder.go.
+// one is committed to their table first, that is a conflict under OrderIDs, or if the transaction traverses a table
+// that it fills. Any such table counts, because the client may have copied a value there. See idorder.go.
 
 // uuidTick is at least the time, in nanoseconds, that uuid7() tells apart.
 const uuidTick = 250
@@ -40,12 +42,15 @@ func postpone(w *writer.Writer, step *commandpb.Step, earliest int64) {
 type uuidOrder struct {
 	// next is the earliest time whose values exceed all earlier ones. The clock alone does not ensure that: it can
 	// stand still, and many values of one statement run ahead of it.
-	next    int64
-	areKept bool
-	// overtaken has the trees that have a kept value and a larger committed one, and blamed is a write to them.
-	// traversed has those in which that matters. Both are sets like those of Stmt.Trees.
-	overtaken, traversed uint64
-	blamed               Label
+	next int64
+	// areKept reports that the client has seen a value, and hasRead that a read has generated one.
+	areKept, hasRead bool
+	// returning contains the writes that have generated values and returned rows.
+	returning []Label
+	// overtaken has the trees with a committed value that exceeds a kept one of the statement blamed. Like filled and
+	// traversed, it is a set as in Stmt.Trees.
+	overtaken, filled, traversed uint64
+	blamed                       observed
 }
 
 // timeAt returns Step.UuidTime for a new statement.
@@ -63,22 +68,39 @@ func (o *uuidOrder) advance(w *writer.Writer) {
 	}
 }
 
-// addTraversed takes the result of Stmt.Traversed.
-func (o *uuidOrder) addTraversed(roots []int32) {
-	for _, root := range roots {
-		o.traversed |= 1 << (root & 63)
-		if root == sqlite.AnyTree {
-			o.traversed = math.MaxUint64
-		}
+// noteRead follows the first execution of a read, and returns the trees in which the client may store its values.
+func (o *uuidOrder) noteRead(w *writer.Writer) (trees uint64) {
+	if w.Conn.NextUUIDTime() == 0 {
+		return 0
+	}
+	o.areKept, o.hasRead = true, true
+	return math.MaxUint64
+}
+
+// noteWrite follows the first execution of a write, and returns the trees in which it may have stored new values.
+func (o *uuidOrder) noteWrite(w *writer.Writer, stmt *sqlite.Stmt, l Label) (trees uint64) {
+	o.filled |= stmt.FilledTrees()
+	trees = w.UUIDTrees(stmt)
+	if trees != 0 && stmt.ColumnCount() > 0 && !slices.Contains(o.returning, l) {
+		o.returning = append(o.returning, l)
+	}
+	return trees
+}
+
+// noteCommit tells the writer about the values of reads, which the entry has only as arguments.
+func (o *uuidOrder) noteCommit(w *writer.Writer) {
+	if o.hasRead {
+		w.NoteUUIDs(o.filled, o.next)
 	}
 }
 
 // checkUUIDOrder returns errUUIDOrder if the transaction may depend on having the largest value, and no longer has.
 func (t *Transaction) checkUUIDOrder() error {
-	if t.uuids.overtaken&t.uuids.traversed == 0 {
+	o := &t.uuids
+	if orderMatters := t.order.followsCommits || o.traversed&o.filled != 0; !orderMatters || o.overtaken&o.filled == 0 {
 		return nil
 	}
-	t.readSet.conflicting = t.uuids.blamed
+	t.blame(o.blamed, true)
 	return errUUIDOrder
 }
 
@@ -93,7 +115,7 @@ type uuidMove struct {
 // placeUUIDs precedes the repetition of a statement.
 func (t *Transaction) placeUUIDs(w *writer.Writer, r observed, m *uuidMove) error {
 	switch at := cmp.Or(r.step.UuidTime, r.step.Time); {
-	case r.isRead || !w.Follows(model.KeptUUIDs):
+	case r.isRead && r.uuidTrees == 0, !w.Follows(model.KeptUUIDs):
 	case r.uuidTrees == 0 && at < m.next: // a trigger may yet give it some
 		r.step.UuidTime = m.next
 	case !t.uuids.areKept && at < m.next:
@@ -103,7 +125,7 @@ func (t *Transaction) placeUUIDs(w *writer.Writer, r observed, m *uuidMove) erro
 		m.former[r.step], r.step.UuidTime = r.step.UuidTime, m.next
 	case t.uuids.areKept && t.viewing.call == nil: // only the writer executes entries
 		if trees := r.uuidTrees & w.TreesWithUUIDsAfter(at); trees != 0 {
-			t.uuids.overtaken, t.uuids.blamed = t.uuids.overtaken|trees, r.label
+			t.uuids.overtaken, t.uuids.blamed = t.uuids.overtaken|trees, r
 		}
 		return t.checkUUIDOrder()
 	}

@@ -24,10 +24,13 @@ create table unrelated(id primary key default (uuid7()))`
 
 // interleave runs a concurrent transaction, and another write after its statement with the index at. It reports
 // whether the transaction has committed. A second passes before each statement.
-func (d *database) interleave(statements []string, at int, other string) bool {
+func (d *database) interleave(statements []string, at int, other string, options ...func(*txn.Transaction)) bool {
 	v, now := model.SessionValues{}, int64(d.engine.Applied())*int64(time.Minute)
 	x := d.begin(true, v)
 	txn.SetRequest(x, txn.Request{Provisional: true})
+	for _, apply := range options {
+		apply(x)
+	}
 	for i, sql := range statements {
 		now += int64(time.Second)
 		r, _, err := x.Run(d.t.Context(), txn.StepOptions{UnixNano: now}, sql, new(model.Arguments))
@@ -107,5 +110,58 @@ func TestUUIDsFollowCommits(t *testing.T) {
 			t.Errorf("%s has a conflict", text)
 		}
 		d.expectBalance(newest)
+	}
+}
+
+// A kept key is a conflict exactly if another writer changes an order on which the program may rely.
+func TestOrderOfKeptKeys(t *testing.T) {
+	const (
+		returns = "insert into ledger(n) values(1) returning id"
+		stores  = "; insert into ledger values('the key', 1)"
+		builds  = "; select " + balance + stores
+		enqueue = "insert into job(n) values(1)"
+		dequeue = "delete from job where id = 2"
+	)
+	for _, c := range []struct {
+		text, other string
+		// commits is the outcome after BEGIN CONCURRENT, and commitsInOrder that under sql.transactions.
+		commits, commitsInOrder bool
+	}{
+		{returns, addOne, true, false},
+		{returns, unrelated, true, true},
+		{"select uuid7()" + stores, addOne, true, false},
+		{"select uuid7()" + builds, addOne, false, false},
+		{"select uuid7()" + builds, unrelated, true, true},
+		{unrelated + " returning id" + builds, unrelated + ";" + addOne, false, false},
+		{enqueue + "; insert into other select count(*) from t", dequeue, true, true},
+		{enqueue + "; update job set n = (select n from job where id = 2) where id = 3", dequeue, true, false},
+	} {
+		for i, want := range []bool{c.commits, c.commitsInOrder} {
+			d := open(t, model.NewestVersion)
+			d.script(ledger + "; create table job(id integer primary key, n); insert into job(n) values(1), (2)")
+			options := []func(*txn.Transaction){txn.OrderIDs}[:i]
+			if got := d.interleave(strings.Split(c.text, ";"), 0, c.other, options...); got != want {
+				t.Errorf("%+v, outcome %d: got %t", c, i, got)
+			}
+		}
+	}
+}
+
+// No entry generates the keys that clients have fetched with SELECT.
+func TestFetchedUUIDsOvertake(t *testing.T) {
+	d, v := open(t, model.NewestVersion), model.SessionValues{}
+	d.script(ledger)
+	fetch := func(at time.Duration) *txn.Transaction {
+		x := d.begin(true, v)
+		r, _, err := x.Run(t.Context(), txn.StepOptions{UnixNano: int64(at)}, "select uuid7()", new(model.Arguments))
+		d.check(err)
+		d.check(r.Rows.Close())
+		return x
+	}
+	first, second := fetch(time.Second), fetch(time.Minute)
+	d.check(d.runAll(second, "insert into ledger select 'larger', 1 + "+balance))
+	d.apply(d.finish(second, v))
+	if err := d.runAll(first, "insert into ledger select 'earlier', 1 + "+balance); !errors.Is(err, txn.ErrConflict) {
+		t.Errorf("the insert with the smaller key returns %v", err)
 	}
 }

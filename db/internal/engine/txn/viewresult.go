@@ -29,7 +29,7 @@ func (t *Transaction) runOnView(ctx context.Context, w *writer.Writer, f writerF
 	if t.readSet.isLong() {
 		return errUnsuited // it may be due to keep the lock, which only a call on the writer decides
 	}
-	steps, bytes, history, savepoints := t.steps, t.bytes, t.readSet, t.savepoints
+	before := t.recording
 	call, worked := t.viewing.call, w.AllSteps()
 	endTracking := w.Conn.TrackPages()
 	err := cmp.Or(f(ctx, w), model.OfEnvironment(w.Conn.TakeRefusal()))
@@ -43,7 +43,7 @@ func (t *Transaction) runOnView(ctx context.Context, w *writer.Writer, f writerF
 		err = cmp.Or(t.m.views.summary.Load(), call.summary).checkPages(w.Conn)
 	}
 	if err != nil {
-		t.steps, t.bytes, t.readSet, t.savepoints = steps, bytes, history, savepoints
+		t.recording = before
 		return err
 	}
 	t.readSet.repeated += statementWork + w.AllSteps() - worked + call.rowBytes/bytesPerStep

@@ -133,7 +133,7 @@ func (w *Writer) runMetered(stmt *sqlite.Stmt, steps func() error) error {
 		defer func() { w.config.Activity.endStatement(stmt.Steps()) }()
 	}
 	if w.effects != nil {
-		defer w.noteUUIDs(stmt)
+		defer func() { w.NoteUUIDs(w.UUIDTrees(stmt), w.Conn.NextUUIDTime()) }()
 	}
 	w.Conn.Watch(w.effects, w.Follows(model.ChainedEffects))
 	defer w.Conn.Watch(nil, false)

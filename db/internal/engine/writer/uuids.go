@@ -1,16 +1,20 @@
 package writer
 
-import "github.com/rsqld/rsqld/db/sqlite"
+import (
+	"math/bits"
+
+	"github.com/rsqld/rsqld/db/sqlite"
+)
 
 // uuidTimes has, for each bit of Stmt.Trees, a time that follows all values of uuid7() that entries have stored there.
 // It may be later than necessary, and no result of an entry depends on it.
 type uuidTimes [64]int64
 
-func (u *uuidTimes) raise(trees uint64, unixNano int64) {
-	for i := range u {
-		if trees>>i&1 != 0 {
-			u[i] = max(u[i], unixNano)
-		}
+// NoteUUIDs records that an entry stores values of uuid7() before a time in some trees.
+func (w *Writer) NoteUUIDs(trees uint64, unixNano int64) {
+	for ; trees != 0; trees &= trees - 1 {
+		i := bits.TrailingZeros64(trees)
+		w.uuidTimes[i] = max(w.uuidTimes[i], unixNano)
 	}
 }
 
@@ -20,13 +24,6 @@ func (w *Writer) UUIDTrees(stmt *sqlite.Stmt) uint64 {
 		return 0
 	}
 	return stmt.FilledTrees()
-}
-
-// noteUUIDs follows each statement of an entry.
-func (w *Writer) noteUUIDs(stmt *sqlite.Stmt) {
-	if trees := w.UUIDTrees(stmt); trees != 0 {
-		w.uuidTimes.raise(trees, w.Conn.NextUUIDTime())
-	}
 }
 
 // TreesWithUUIDsAfter returns the trees in which entries may have stored a value of uuid7() with a later time.
