@@ -70,6 +70,39 @@ func TestSequences(t *testing.T) {
 	})
 }
 
+// A client that has queued the statements of a savepoint sends them although the SAVEPOINT has failed.
+func TestSavepointAfterFailedCommit(t *testing.T) {
+	runSequence(t, "sqlite3", "conflict", func(s *sequence) {
+		s.run("commit")
+		s.hasBegun, s.hasFailedCommit = true, false
+		for _, sql := range []string{"savepoint s", writeRow, writeRow, "rollback to s", "release s"} {
+			s.run(sql)
+		}
+		s.hasBegun = false
+	})
+}
+
+// The serverless client for JavaScript reads the state in both ways.
+func TestServerlessLearnsOfRollback(t *testing.T) {
+	runSequence(t, "serverless", "none", func(s *sequence) {
+		s.pipeline(`{"type":"get_autocommit"}`)
+		s.run(rollsBack)
+	})
+}
+
+// runSequence checks the rules for one sequence, after which a write must commit alone.
+func runSequence(t *testing.T, form, fault string, statements func(*sequence)) {
+	atNodeAndProxy(t, whole.Options{Nodes: 1}, func(c *whole.Cluster, a *application) {
+		a.must("create table u(id integer primary key, parent)", "insert into u values(1, 1)")
+		s := &sequence{libsqlClient: libsqlClient{application: a.another()}, cluster: c, form: form}
+		s.begin(fault, a)
+		statements(s)
+		if s.run(writeRow); s.violation != "" || len(s.stored) != 1 {
+			c.Errorf("%d rows are stored; %s:\n%s", len(s.stored), s.violation, strings.Join(s.trace, "\n"))
+		}
+	})
+}
+
 // sequence is a program with a libSQL client.
 type sequence struct {
 	libsqlClient

@@ -62,6 +62,9 @@ func (r *run) execute(ctx context.Context) error {
 		if s.condition != nil && !s.condition.holds(r.outcomes, !r.stream.inTransaction()) {
 			continue
 		}
+		if s.condition != nil && s.condition.Type == "is_autocommit" { // this is how the serverless clients ask
+			r.stream.tx.isToldOpen = false
+		}
 		answered, err := r.answerEnded(ctx, i)
 		if err != nil {
 			return err

@@ -59,7 +59,11 @@ func (r *run) answerEnded(ctx context.Context, i int) (answered bool, err error)
 		return false, nil
 	}
 	k := s.kindOf(ctx, sql)
-	if p, rest, is := sqltext.ParseSavepoint(sql); is && rest == "" && s.tx.isLost() && hashSavepoint(p.Name) == s.tx.release {
+	p, rest, isSavepoint := sqltext.ParseSavepoint(sql)
+	if isSavepoint && p.Verb == sqltext.SetSavepoint && s.tx.loseSavepoint(hashSavepoint(p.Name)) {
+		return true, r.fail(i, abortFailure)
+	}
+	if isSavepoint && rest == "" && s.tx.isLost() && hashSavepoint(p.Name) == s.tx.release {
 		switch p.Verb {
 		case sqltext.RollbackTo: // an error would keep the program from the RELEASE, which reports the loss
 			return true, r.empty(i, i+1)

@@ -8,7 +8,7 @@ package hrana
 //  3. After a failed COMMIT the client can read, and write after one further error, unless that would break rule 1.
 type txState struct {
 	phase phase
-	// isToldOpen reports that the last get_autocommit that the client has read was false. The client for Rust keeps this
+	// isToldOpen reports that the last state that the client has read was "open". The client for Rust keeps this
 	// answer, and its binding for Python omits BEGIN because of it.
 	isToldOpen bool
 	// release is the savepoint whose release ends a lost transaction, or zero.
@@ -73,6 +73,16 @@ func (t *txState) step(k kind) verdict {
 	transition := transitions[t.phase][k]
 	t.phase = transition.next
 	return transition.verdict
+}
+
+// loseSavepoint reports whether a SAVEPOINT would use up the one error of rule 3. The client may have queued its writes
+// already, so it begins a lost transaction instead.
+func (t *txState) loseSavepoint(name savepointHash) bool {
+	if t.isToldOpen || t.phase != aborted && t.phase != refusing {
+		return false
+	}
+	t.phase, t.release = reported, name
+	return true
 }
 
 // afterRequest returns the state in which the next HTTP request begins.
