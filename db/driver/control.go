@@ -83,7 +83,7 @@ func (c *Conn) executeDivided(ctx context.Context, r Request) (*Results, error) 
 	if r.Key != "" && !c.tx.Exists() {
 		return nil, protocolError("a request with a key must be one transaction without inner savepoints")
 	}
-	return c.sequence(ctx, parts, r.Atomic)
+	return c.sequence(ctx, parts, true)
 }
 
 func isBeginExclusive(statement string) bool {
@@ -98,8 +98,8 @@ func (c *Conn) empty() *Results {
 }
 
 // sequence executes the parts of a text one after the other, up to the first error, and keeps the results in memory.
-// An outage rolls back a transaction that the text has begun, and if isAtomic is set, any error does.
-func (c *Conn) sequence(ctx context.Context, parts []Request, isAtomic bool) (*Results, error) {
+// An outage rolls back a transaction that the text has begun, and if isStrict is set, any error does.
+func (c *Conn) sequence(ctx context.Context, parts []Request, isStrict bool) (*Results, error) {
 	all := &Results{call: &call{conn: c}, buffered: true}
 	begin := -1 // the part that has begun the open transaction
 	for i, part := range parts {
@@ -116,7 +116,7 @@ func (c *Conn) sequence(ctx context.Context, parts []Request, isAtomic bool) (*R
 			break
 		}
 	}
-	if begin >= 0 && c.tx.Exists() && (IsOutage(all.failure) || isAtomic && all.failure != nil) { // the next user of a pool would join it
+	if begin >= 0 && c.tx.Exists() && (IsOutage(all.failure) || isStrict && all.failure != nil) { // the next user of a pool would join it
 		c.journal.end()
 		_ = c.Rollback(ctx) // it always ends the transaction, and the caller receives the error of the text
 		if begin == 0 {     // nothing of the text remains

@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"cmp"
 	"database/sql"
 	"slices"
 	"strings"
@@ -44,10 +45,16 @@ func (c *Conn) mayControl(statement string) bool {
 // division.
 func (c *Conn) divide(r Request) (parts []Request, _ error) {
 	nesting := c.TxInfo().Nesting
+	var stray error // an end without a transaction would fail only after the statements before it have committed
 	isBoundary := func(statement string) bool {
 		wasOpen, isControl := nesting.Open(), sqltext.ParseControl(statement) != sqltext.NoControl
 		if isControl && r.Statements != nil { // the node refuses it
 			return false
+		}
+		if control := sqltext.ParseControl(statement); r.Atomic && !wasOpen && control == sqltext.Commit {
+			stray = noTransaction("commit")
+		} else if r.Atomic && !wasOpen && control == sqltext.Rollback {
+			stray = noTransaction("rollback")
 		}
 		nesting.Add(statement)
 		return isControl || nesting.Open() != wasOpen
@@ -68,7 +75,7 @@ func (c *Conn) divide(r Request) (parts []Request, _ error) {
 			continue
 		}
 		args, err := divideArguments(pieces, text.Args)
-		if err != nil {
+		if err = cmp.Or(err, stray); err != nil {
 			return nil, err
 		}
 		for at, piece := range pieces {

@@ -164,3 +164,24 @@ func TestFailedTextWithSavepoints(t *testing.T) {
 		}
 	})
 }
+
+// A text with arguments that fails leaves neither rows nor a transaction for the next user of the pool.
+func TestFailedTextLeavesNothing(t *testing.T) {
+	ways(t, func(t *testing.T, pool *sql.DB) {
+		execute(t, pool, "create table t(a not null)")
+		conn, err := pool.Conn(t.Context())
+		must(t, err)
+		defer conn.Close()
+		for text, atomic := range map[string]bool{
+			"begin; savepoint b; insert into t values (?); release b; insert into t values (null); commit": false,
+
+			"insert into t values (?); commit":   true,
+			"insert into t values (?); rollback": true,
+		} {
+			err := executeRequest(t, conn, driver.Request{SQL: text, Args: []any{1}, Atomic: atomic})
+			if rows := number(t, pool, "select count(*) from t"); err == nil || rows != 0 || hasTransaction(t, conn) {
+				t.Fatalf("%s: %d rows, error %v", text, rows, err)
+			}
+		}
+	})
+}
