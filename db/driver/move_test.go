@@ -189,14 +189,14 @@ func TestReturnToFirstAddress(t *testing.T) {
 			run(t, c, "select 1")
 		}
 		for _, test := range []struct{ calm, trial time.Duration }{
-			{0, 5 * time.Second}, {0, 10 * time.Second}, {time.Minute, 20 * time.Second}, {20 * time.Minute, 5 * time.Second},
+			{0, 5 * time.Second}, {0, time.Minute}, {time.Minute, 5 * time.Minute}, {20 * time.Minute, 5 * time.Second},
 		} {
 			time.Sleep(test.calm)
 			home.kill()
 			use()
 			f.set(func() { home.down = false })
 			begun := time.Now()
-			for c.Node() != home.id && time.Since(begun) < time.Minute {
+			for c.Node() != home.id && time.Since(begun) < 2*test.trial {
 				use()
 			}
 			if took := time.Since(begun); took < test.trial || took > test.trial+2*time.Second {

@@ -12,8 +12,9 @@ import (
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-// witnessIdle is how long a witness stays open after its last question.
-const witnessIdle = 10 * time.Second
+// witnessIdle is how long a witness stays open after its last question. It outlasts the pauses between frequent
+// questions, but not much more, because it counts towards the connections that its user may have at the node.
+const witnessIdle = time.Second
 
 // witness is a session at which a Connector asks whether the leader hears another node. It is kept for the next
 // question, because requests wait longest when the cluster is overloaded, and handshakes would then add to the load.

@@ -34,9 +34,9 @@ func TestWitness(t *testing.T) {
 			if err != nil || !answer.Heard || time.Since(begun) > Stagger {
 				t.Fatalf("question %d: %+v, %v after %v", i, answer, err, time.Since(begun))
 			}
-			time.Sleep(2 * time.Second)
+			time.Sleep(700 * time.Millisecond)
 		}
-		time.Sleep(witnessIdle)
+		time.Sleep(time.Second)
 		f.each(func(s *fakeSession) {
 			if s.node.dials != 1 || s.node.id != 1 && s.ctx.Err() == nil {
 				t.Errorf("%s has had %d connections; the end of its session: %v", s.node.name, s.node.dials, s.ctx.Err())

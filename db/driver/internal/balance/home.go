@@ -6,9 +6,10 @@ import "time"
 // return to it after a failure. Each further failure costs them a delay, so a node that fails again and again must be
 // ready for ever longer.
 const (
-	// firstTrial is the time for which a seed must be ready. It doubles up to longestTrial, while each failure
-	// follows the last trial within trialMemory.
+	// firstTrial is the time for which a seed must be ready. It grows by trialFactor up to longestTrial, while
+	// each failure follows the last trial within trialMemory.
 	firstTrial   = 5 * time.Second
+	trialFactor  = 12
 	longestTrial = 5 * time.Minute
 	trialMemory  = 2 * longestTrial
 )
@@ -28,7 +29,7 @@ func (t *trial) begin(now time.Time) {
 	if now.Sub(t.passed) > trialMemory {
 		t.length = 0
 	}
-	t.begun, t.length = now, min(max(2*t.length, firstTrial), longestTrial)
+	t.begun, t.length = now, min(max(trialFactor*t.length, firstTrial), longestTrial)
 }
 
 // awaitsProof reports whether a successful probe would end the trial of a place.
