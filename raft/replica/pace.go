@@ -15,9 +15,18 @@ import (
 const (
 	// pacedAfter is the number of consecutive outdated snapshots after which the leader limits the rate.
 	pacedAfter = 2
+	// pacedAgain is that number for the first further attempt, after two rate-limited transfers have not sufficed.
+	pacedAgain = 16
 	// paceReserve is the allowed ratio of the duration of a transfer to that of the previous one.
 	paceReserve = 1.5
 )
+
+// isPaced reports whether the transfer after so many outdated snapshots limits the rate. A peer may be too slow for the
+// writes themselves, and must not delay them forever, so further attempts become ever rarer.
+func isPaced(outdated int) bool {
+	isPowerOfTwo := outdated&(outdated-1) == 0
+	return outdated == pacedAfter || outdated == pacedAfter+1 || outdated >= pacedAgain && isPowerOfTwo
+}
 
 // snapshotTransfer measures the transfers of snapshots to a peer.
 type snapshotTransfer struct {
@@ -37,11 +46,11 @@ func (r *Retention) Pace(now time.Time, status *raft.Status) (wait bool, late ra
 			t = &snapshotTransfer{}
 			r.transfers[peer.ID] = t
 		}
-		paced := peer.Snapshots >= pacedAfter
+		paced := isPaced(peer.Snapshots)
 		sending := peer.State == "snapshot"
 		if !t.started.IsZero() && (!sending || peer.Snapshots > t.count) { // the next one can begin within a tick
 			t.previous, t.started, t.ended = now.Sub(t.started), time.Time{}, time.Time{}
-			if t.count >= pacedAfter {
+			if isPaced(t.count) {
 				t.ended = now
 			}
 		}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -39,5 +40,19 @@ func TestPaceAfterTransfer(t *testing.T) {
 				t.Errorf("%+v after %d s: proposals wait %t", peer, second, wait)
 			}
 		}
+	}
+}
+
+func TestPaceGivesUpOnSlowPeer(t *testing.T) {
+	r := NewRetention(halfFullLog{}, Limits{MaxLogBytes: 1 << 30})
+	var paced []int
+	for second := range 1000 {
+		status := &raft.Status{Peers: []raft.PeerStatus{{ID: 2, State: "snapshot", Snapshots: second / 10}}}
+		if wait, _ := r.Pace(time.Unix(int64(second), 0), status); wait {
+			paced = append(paced, second/10)
+		}
+	}
+	if paced = slices.Compact(paced); !slices.Equal(paced, []int{2, 3, 16, 32, 64}) {
+		t.Errorf("proposals wait after so many outdated snapshots: %v", paced)
 	}
 }
