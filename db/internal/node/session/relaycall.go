@@ -295,9 +295,6 @@ func (c *relayCall) awaitWrite(ctx context.Context, index raft.Index) {
 	defer cancel()
 	replica, progress := c.session.server.replica, c.session.server.progress
 	for waiting := true; waiting && ctx.Err() == nil && replica.ApplyErr() == nil && progress.RefuseStuck() == nil; {
-		if c.session.server.cluster.Yields() {
-			return
-		}
 		part, cancel := context.WithTimeout(ctx, applyCheck)
 		_ = replica.WaitApplied(part, index)
 		waiting = part.Err() != nil && !c.session.server.cluster.IsLate()
