@@ -132,8 +132,8 @@ func shouldYield(voters []DiskRow, isLong bool) bool {
 	return 2*able > len(voters)
 }
 
-// askDisks returns the state of each voter's disk, and tells the voters whether this node yields. If it does, the
-// learners are told too, because they may wait for its copy of a database.
+// askDisks returns the state of each voter's disk, and tells the voters whether this node yields. A node that
+// yields also tells the learners, which may be waiting for a copy of its database.
 func (cl *Cluster) askDisks(ctx context.Context) []DiskRow {
 	ctx, cancel := context.WithTimeout(ctx, cl.AnswerTimeout(hangTime/2))
 	defer cancel()
