@@ -60,7 +60,8 @@ func (r *Retention) Pace(now time.Time, status *raft.Status) (wait bool, late ra
 				late = peer.ID
 			}
 		}
-		if paced && sending || !t.ended.IsZero() && peer.Alive && peer.State == "replicate" {
+		usesLog := peer.State == "replicate" || peer.State == "probe" // it is probed while its own log is full
+		if paced && sending || !t.ended.IsZero() && peer.Alive && usesLog {
 			part := t.allowed(now)
 			wait = wait || part < 1 && float64(r.log.After(peer.Has)) > part*float64(r.above(cutSegments))
 		}

@@ -33,8 +33,8 @@ func TestPaceAfterTransfer(t *testing.T) {
 		status := &raft.Status{Peers: []raft.PeerStatus{peer}}
 		status.Peers[0].State = "snapshot"
 		r.Pace(time.Unix(0, 0), status)
-		status.Peers[0].State = "replicate"
 		for second := range int64(60) {
+			status.Peers[0].State = []string{"replicate", "probe"}[second%2]
 			wait, _ := r.Pace(time.Unix(10+second, 0), status)
 			if wait != (peer.Snapshots == 2 && peer.Alive && second <= 7) {
 				t.Errorf("%+v after %d s: proposals wait %t", peer, second, wait)
