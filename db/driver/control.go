@@ -116,7 +116,8 @@ func (c *Conn) sequence(ctx context.Context, parts []Request, isStrict bool) (*R
 			break
 		}
 	}
-	if begin >= 0 && c.tx.Exists() && (IsOutage(all.failure) || isStrict && all.failure != nil) { // the next user of a pool would join it
+	isAbandoned := IsOutage(all.failure) || isStrict && all.failure != nil
+	if begin >= 0 && c.tx.Exists() && isAbandoned { // the next user of a pool would join it
 		c.journal.end()
 		_ = c.Rollback(ctx) // it always ends the transaction, and the caller receives the error of the text
 		if begin == 0 {     // nothing of the text remains

@@ -85,7 +85,9 @@ func (s *Stmt) TrackOnlyLookups() {
 		programs++
 		hasUniqueKey = slices.ContainsFunc(program, func(o operation) bool { return o.opcode == noConflict })
 	}
-	if programs > 1 || s.readsFilled() {
+	filled := s.Filled()
+	isFilled := func(root int32) bool { return slices.Contains(filled, root) }
+	if programs > 1 || slices.ContainsFunc(s.Searched(), isFilled) {
 		return
 	}
 	isLookup := func(p fetchedPage) bool {
@@ -98,18 +100,4 @@ func (s *Stmt) TrackOnlyLookups() {
 		return p.kind == tableLeafKind && p.isReadOnly && !slices.Contains(k.ofIDs, p.number)
 	}
 	k.fetched = slices.DeleteFunc(k.fetched, func(p fetchedPage) bool { return !isLookup(p) })
-}
-
-// readsFilled reports whether the statement may read a tree that it fills, apart from sqlite_sequence in its preamble.
-func (s *Stmt) readsFilled() bool {
-	codes, filled := &s.c.lib.Extended.Opcodes, s.FilledTrees()
-	for _, o := range s.c.lib.program(s.handle) {
-		if o.opcode == codes.Transaction {
-			break
-		}
-		if o.opcode == codes.OpenRead && filled&(1<<(o.p2&63)) != 0 {
-			return true
-		}
-	}
-	return false
 }

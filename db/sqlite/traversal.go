@@ -31,6 +31,28 @@ func (s *Stmt) Traversed() (roots []int32) {
 	return roots
 }
 
+// Filled returns the root pages of the tables and indexes to which the statement or its triggers may add rows. It omits
+// virtual tables. The result is AnyTree with Options.Basic.
+func (s *Stmt) Filled() []int32 { return s.opened(s.c.lib.Extended.Opcodes.OpenWrite) }
+
+// Searched is like Filled for those that it opens for reading, as for a subquery or a foreign key.
+func (s *Stmt) Searched() []int32 { return s.opened(s.c.lib.Extended.Opcodes.OpenRead) }
+
+// opened returns the root pages of the operations with an opcode, apart from the preamble.
+func (s *Stmt) opened(opcode uint8) (roots []int32) {
+	if s.handle == 0 || s.c.basic {
+		return []int32{AnyTree}
+	}
+	for program := range s.programs() {
+		for i := 0; i < len(program) && program[i].opcode != s.c.lib.Extended.Opcodes.Transaction; i++ {
+			if program[i].opcode == opcode {
+				roots = append(roots, program[i].p2)
+			}
+		}
+	}
+	return roots
+}
+
 // rootOf returns the root page on which a program has last opened a cursor. An intermediate result has none.
 func (codes *Opcodes) rootOf(program []operation, cursor int32) (root int32, isStored bool) {
 	for _, o := range slices.Backward(program) {

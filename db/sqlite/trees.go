@@ -26,30 +26,3 @@ func (s *Stmt) Trees() (used, written uint64) {
 	}
 	return used | written, written
 }
-
-// FilledTrees returns the stored trees to which the statement or its triggers may add rows, as a set like those of
-// Trees. It ignores virtual tables.
-func (s *Stmt) FilledTrees() (filled uint64) {
-	if s.handle == 0 || s.c.basic {
-		return math.MaxUint64
-	}
-	for program := range s.programs() {
-		for i := range program {
-			if o := &program[i]; o.opcode == s.c.lib.Extended.Opcodes.OpenWrite {
-				filled |= 1 << (o.p2 & 63)
-			}
-		}
-	}
-	return filled
-}
-
-// TreeSet converts a result of Stmt.Traversed to a set like those of Stmt.Trees.
-func TreeSet(roots []int32) (trees uint64) {
-	for _, root := range roots {
-		if root == AnyTree {
-			return math.MaxUint64
-		}
-		trees |= 1 << (root & 63)
-	}
-	return trees
-}

@@ -35,10 +35,8 @@ type idOrder struct {
 	tables         []string
 
 	inserts []reservedInsert
-	// traversed contains the root pages that writes have traversed.
-	traversed []int32
-	// queried has the trees of the writes with a query, after OrderIDs.
-	queried uint64
+	// traversed has the trees that writes have traversed, and queried those that writes with a query have read.
+	traversed, queried rootSet
 }
 
 // reservedInsert is a statement whose ids follow ids.Last.
@@ -71,10 +69,10 @@ func (o *idOrder) add(in reservedInsert) {
 	o.inserts = append(o.inserts, in)
 }
 
-// noteQueries precedes the first execution of a write.
-func (o *idOrder) noteQueries(sql string, of trees) {
+// noteQueries follows the first execution of a write.
+func (o *idOrder) noteQueries(stmt *sqlite.Stmt, sql string) {
 	if o.followsCommits && hasSubquery(sql) {
-		o.queried |= of.used
+		o.queried.add(stmt.Searched()...)
 	}
 }
 
@@ -86,10 +84,8 @@ func (t *Transaction) checkTraversal(stmt *sqlite.Stmt, writes bool) error {
 		return nil
 	}
 	roots := stmt.Traversed()
-	for _, root := range roots {
-		if precedesInserts && !slices.Contains(o.traversed, root) {
-			o.traversed = append(o.traversed, root)
-		}
+	if precedesInserts {
+		o.traversed.add(roots...)
 	}
 	for i := range o.inserts {
 		in := &o.inserts[i]
@@ -98,7 +94,7 @@ func (t *Transaction) checkTraversal(stmt *sqlite.Stmt, writes bool) error {
 			return err
 		}
 	}
-	t.uuids.traversed |= sqlite.TreeSet(roots)
+	t.uuids.traversed.add(roots...)
 	return t.checkUUIDOrder()
 }
 
@@ -121,7 +117,7 @@ func (t *Transaction) checkLargestID(w *writer.Writer, s *sqlpb.Statement) error
 
 // checkOrder blames the insert for a conflict, so that its text takes turns from now on.
 func (t *Transaction) checkOrder(in *reservedInsert) error {
-	showsGap := in.hasGap && t.order.covers(in.ids) && in.ids.Trees()&t.order.queried != 0
+	showsGap := in.hasGap && t.order.covers(in.ids) && in.ids.AppearIn(t.order.queried)
 	if !showsGap && (!in.isOvertaken || !in.orderMatters) {
 		return nil
 	}

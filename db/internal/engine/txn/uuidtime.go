@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math"
-	"slices"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -47,9 +45,9 @@ type uuidOrder struct {
 	areKept, hasRead bool
 	// returning contains the writes that have generated values and returned rows.
 	returning []Label
-	// overtaken has the trees with a committed value that exceeds a kept one of the statement blamed. Like filled and
-	// traversed, it is a set as in Stmt.Trees.
-	overtaken, filled, traversed uint64
+	// overtaken has the trees with a committed value that exceeds a kept one of the statement blamed. filled has those
+	// that may have received a value.
+	overtaken, filled, traversed rootSet
 	blamed                       observed
 }
 
@@ -69,22 +67,24 @@ func (o *uuidOrder) advance(w *writer.Writer) {
 }
 
 // noteRead follows the first execution of a read, and returns the trees in which the client may store its values.
-func (o *uuidOrder) noteRead(w *writer.Writer) (trees uint64) {
+func (o *uuidOrder) noteRead(w *writer.Writer) rootSet {
 	if w.Conn.NextUUIDTime() == 0 {
-		return 0
+		return nil
 	}
 	o.areKept, o.hasRead = true, true
-	return math.MaxUint64
+	return rootSet{sqlite.AnyTree}
 }
 
-// noteWrite follows the first execution of a write, and returns the trees in which it may have stored new values.
-func (o *uuidOrder) noteWrite(w *writer.Writer, stmt *sqlite.Stmt, l Label) (trees uint64) {
-	o.filled |= stmt.FilledTrees()
-	trees = w.UUIDTrees(stmt)
-	if trees != 0 && stmt.ColumnCount() > 0 && !slices.Contains(o.returning, l) {
-		o.returning = append(o.returning, l)
+// noteUUIDs follows the first execution of a write, and returns the trees in which it may have stored new values.
+func (t *Transaction) noteUUIDs(w *writer.Writer, stmt *sqlite.Stmt) rootSet {
+	o, roots := &t.uuids, w.UUIDTrees(stmt)
+	if roots != nil || o.next != 0 {
+		o.filled.add(stmt.Filled()...)
 	}
-	return trees
+	if roots != nil && stmt.ColumnCount() > 0 && !t.keepsLock {
+		o.returning = append(o.returning, t.request.Label)
+	}
+	return roots
 }
 
 // noteCommit tells the writer about the values of reads, which the entry has only as arguments.
@@ -97,7 +97,8 @@ func (o *uuidOrder) noteCommit(w *writer.Writer) {
 // checkUUIDOrder returns errUUIDOrder if the transaction may depend on having the largest value, and no longer has.
 func (t *Transaction) checkUUIDOrder() error {
 	o := &t.uuids
-	if orderMatters := t.order.followsCommits || o.traversed&o.filled != 0; !orderMatters || o.overtaken&o.filled == 0 {
+	orderMatters := t.order.followsCommits || o.filled.overlaps(o.traversed)
+	if !orderMatters || !o.filled.overlaps(o.overtaken) {
 		return nil
 	}
 	t.blame(o.blamed, true)
@@ -115,8 +116,8 @@ type uuidMove struct {
 // placeUUIDs precedes the repetition of a statement.
 func (t *Transaction) placeUUIDs(w *writer.Writer, r observed, m *uuidMove) error {
 	switch at := cmp.Or(r.step.UuidTime, r.step.Time); {
-	case r.isRead && r.uuidTrees == 0, !w.Follows(model.KeptUUIDs):
-	case r.uuidTrees == 0 && at < m.next: // a trigger may yet give it some
+	case r.isRead && r.uuidTrees == nil, !w.Follows(model.KeptUUIDs):
+	case r.uuidTrees == nil && at < m.next: // a trigger may yet give it some
 		r.step.UuidTime = m.next
 	case !t.uuids.areKept && at < m.next:
 		if m.former == nil {
@@ -124,8 +125,11 @@ func (t *Transaction) placeUUIDs(w *writer.Writer, r observed, m *uuidMove) erro
 		}
 		m.former[r.step], r.step.UuidTime = r.step.UuidTime, m.next
 	case t.uuids.areKept && t.viewing.call == nil: // only the writer executes entries
-		if trees := r.uuidTrees & w.TreesWithUUIDsAfter(at); trees != 0 {
-			t.uuids.overtaken, t.uuids.blamed = t.uuids.overtaken|trees, r
+		for _, root := range w.TreesWithUUIDsAfter(at) {
+			if r.uuidTrees.has(root) {
+				t.uuids.overtaken.add(root)
+				t.uuids.blamed = r
+			}
 		}
 		return t.checkUUIDOrder()
 	}

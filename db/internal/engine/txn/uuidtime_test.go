@@ -165,3 +165,16 @@ func TestFetchedUUIDsOvertake(t *testing.T) {
 		t.Errorf("the insert with the smaller key returns %v", err)
 	}
 }
+
+// However many other tables receive values, a kept one has no conflict.
+func TestUUIDsOfManyTables(t *testing.T) {
+	d, inserts := open(t, model.NewestVersion), ""
+	d.script(ledger)
+	for i := range 70 {
+		d.script(fmt.Sprintf("create table u%d(id default (uuid7()))", i))
+		inserts += fmt.Sprintf("insert into u%d default values;", i)
+	}
+	if !d.interleave([]string{addOne + " returning id"}, 0, inserts, txn.OrderIDs) {
+		t.Error("the insert has a conflict")
+	}
+}

@@ -65,9 +65,6 @@ func (ids NewIDs) AppearIn(roots []int32) bool {
 	})
 }
 
-// Trees returns the trees in which the ids are stored, as a set like those of Stmt.Trees.
-func (ids NewIDs) Trees() uint64 { return sqlite.TreeSet(ids.table.roots) }
-
 // LastID returns what ids.Last would be now. The schema must not have changed.
 func (w *Writer) LastID(ids NewIDs) (int64, error) { return ids.table.lastID(w.Conn) }
 
