@@ -72,14 +72,21 @@ func TestSequences(t *testing.T) {
 
 // A client that has queued the statements of a savepoint sends them although the SAVEPOINT has failed.
 func TestSavepointAfterFailedCommit(t *testing.T) {
-	runSequence(t, "sqlite3", "conflict", func(s *sequence) {
+	queue := func(s *sequence) {
 		s.run("commit")
 		s.hasBegun, s.hasFailedCommit = true, false
 		for _, sql := range []string{"savepoint s", writeRow, writeRow, "rollback to s", "release s"} {
+			if s.form == "serverless" {
+				s.pipeline(`{"type":"get_autocommit"}`)
+			}
+			s.isOpen = true // it has queued the statement before it reads any answer
 			s.run(sql)
 		}
 		s.hasBegun = false
-	})
+	}
+	for _, form := range []string{"sqlite3", "serverless"} {
+		t.Run(form, func(t *testing.T) { runSequence(t, form, "conflict", queue) })
+	}
 }
 
 // The serverless client for JavaScript reads the state in both ways.

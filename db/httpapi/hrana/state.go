@@ -78,7 +78,7 @@ func (t *txState) step(k kind) verdict {
 // loseSavepoint reports whether a SAVEPOINT would use up the one error of rule 3. The client may have queued its writes
 // already, so it begins a lost transaction instead.
 func (t *txState) loseSavepoint(name savepointHash) bool {
-	if t.isToldOpen || t.phase != aborted && t.phase != refusing {
+	if t.phase != aborted && t.phase != refusing {
 		return false
 	}
 	t.phase, t.release = reported, name
