@@ -1,9 +1,14 @@
 package txn
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/binary"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -15,9 +20,12 @@ import (
 // uuid7() would lose their order that way, so a step has a separate time for them.
 //
 // Stored values move behind the last commit, one statement after the other, as long as that changes no result. Once it
-// would, the client has seen one, and the transaction keeps all of them. Kept values are like reserved ids: if a larger
-// one is committed to their table first, that is a conflict under OrderIDs, or if the transaction traverses a table
-// that it fills. Any such table counts, because the client may have copied a value there. See idorder.go.
+// would, the client has seen one, and the transaction keeps all of them. Kept values are like reserved ids (see
+// idorder.go), so two cases are conflicts:
+//
+//   - Under OrderIDs, a larger value is committed to their table first.
+//   - The transaction fills and traverses a table, and a later write to it is committed first. Any table and any write
+//     count here, because clients can copy values.
 
 // uuidTick is at least the time, in nanoseconds, that uuid7() tells apart.
 const uuidTick = 250
@@ -43,12 +51,12 @@ type uuidOrder struct {
 	next int64
 	// areKept reports that the client has seen a value, and hasRead that a read has generated one.
 	areKept, hasRead bool
-	// returning contains the writes that have generated values and returned rows.
+	// returning contains the writes that seem to have returned a new value.
 	returning []Label
-	// overtaken has the trees with a committed value that exceeds a kept one of the statement blamed. filled has those
-	// that may have received a value.
-	overtaken, filled, traversed rootSet
-	blamed                       observed
+	// filled has the trees that may have received a value. Since the statement blamed, entries have filled those in
+	// changed, and stored a larger value in those in overtaken.
+	filled, traversed, changed, overtaken rootSet
+	blamed                                observed
 }
 
 // timeAt returns Step.UuidTime for a new statement.
@@ -66,39 +74,63 @@ func (o *uuidOrder) advance(w *writer.Writer) {
 	}
 }
 
-// noteRead follows the first execution of a read, and returns the trees in which the client may store its values.
-func (o *uuidOrder) noteRead(w *writer.Writer) rootSet {
+// hasNewUUIDs follows the first execution of a statement, and reports whether it has generated values.
+func (t *Transaction) hasNewUUIDs(w *writer.Writer) bool {
 	if w.Conn.NextUUIDTime() == 0 {
+		return false
+	}
+	if t.viewing.call == nil {
+		w.WatchWrites()
+		t.m.watchesWrites.Store(true)
+	}
+	return true
+}
+
+// uuidTreesOfRead returns the trees in which the client may store the values of a read.
+func (t *Transaction) uuidTreesOfRead(w *writer.Writer) rootSet {
+	if !t.hasNewUUIDs(w) {
 		return nil
 	}
-	o.areKept, o.hasRead = true, true
+	t.uuids.areKept, t.uuids.hasRead = true, true
 	return rootSet{sqlite.AnyTree}
 }
 
-// noteUUIDs follows the first execution of a write, and returns the trees in which it may have stored new values.
-func (t *Transaction) noteUUIDs(w *writer.Writer, stmt *sqlite.Stmt) rootSet {
-	o, roots := &t.uuids, w.UUIDTrees(stmt)
-	if roots != nil || o.next != 0 {
-		o.filled.add(stmt.Filled()...)
+// uuidTreesOfWrite returns the trees in which a write may have stored new values.
+func (t *Transaction) uuidTreesOfWrite(w *writer.Writer, stmt *sqlite.Stmt) rootSet {
+	o, hasNew := &t.uuids, t.hasNewUUIDs(w)
+	if !hasNew && o.next == 0 {
+		return nil
 	}
-	if roots != nil && stmt.ColumnCount() > 0 && !t.keepsLock {
+	roots := stmt.Filled()
+	if o.filled.add(roots...); !hasNew {
+		return nil
+	}
+	if !t.keepsLock && stmt.ColumnCount() > 0 && showsUUID(t.scratch, w.Conn.NextUUIDTime()) {
 		o.returning = append(o.returning, t.request.Label)
 	}
 	return roots
 }
 
+// showsUUID reports whether a packed row has the first four bytes of the values of a time, in a blob or a string. Only
+// the taking of turns depends on that.
+func showsUUID(row []byte, unixNano int64) bool {
+	prefix := binary.BigEndian.AppendUint32(nil, uint32(time.Duration(unixNano).Milliseconds()>>16))
+	return bytes.Contains(row, prefix) || bytes.Contains(row, hex.AppendEncode(nil, prefix))
+}
+
 // noteCommit tells the writer about the values of reads, which the entry has only as arguments.
 func (o *uuidOrder) noteCommit(w *writer.Writer) {
 	if o.hasRead {
-		w.NoteUUIDs(o.filled, o.next)
+		w.WatchWrites().WithUUIDs.Raise(o.filled, o.next)
 	}
 }
 
 // checkUUIDOrder returns errUUIDOrder if the transaction may depend on having the largest value, and no longer has.
 func (t *Transaction) checkUUIDOrder() error {
 	o := &t.uuids
-	orderMatters := t.order.followsCommits || o.filled.overlaps(o.traversed)
-	if !orderMatters || !o.filled.overlaps(o.overtaken) {
+	isSeen := func(root int32) bool { return o.changed.has(root) && o.traversed.has(root) }
+	isOvertaken := t.order.followsCommits && o.filled.overlaps(o.overtaken)
+	if !isOvertaken && !slices.ContainsFunc(o.filled, isSeen) {
 		return nil
 	}
 	t.blame(o.blamed, true)
@@ -114,7 +146,7 @@ type uuidMove struct {
 }
 
 // placeUUIDs precedes the repetition of a statement.
-func (t *Transaction) placeUUIDs(w *writer.Writer, r observed, m *uuidMove) error {
+func (t *Transaction) placeUUIDs(w *writer.Writer, r observed, m *uuidMove) {
 	switch at := cmp.Or(r.step.UuidTime, r.step.Time); {
 	case r.isRead && r.uuidTrees == nil, !w.Follows(model.KeptUUIDs):
 	case r.uuidTrees == nil && at < m.next: // a trigger may yet give it some
@@ -125,15 +157,22 @@ func (t *Transaction) placeUUIDs(w *writer.Writer, r observed, m *uuidMove) erro
 		}
 		m.former[r.step], r.step.UuidTime = r.step.UuidTime, m.next
 	case t.uuids.areKept && t.viewing.call == nil: // only the writer executes entries
-		for _, root := range w.TreesWithUUIDsAfter(at) {
-			if r.uuidTrees.has(root) {
-				t.uuids.overtaken.add(root)
-				t.uuids.blamed = r
-			}
-		}
-		return t.checkUUIDOrder()
+		t.uuids.noteLaterWrites(w.WatchWrites(), r, at)
 	}
-	return nil
+}
+
+// noteLaterWrites notes the entries that follow the kept values of a statement.
+func (o *uuidOrder) noteLaterWrites(last *writer.LastWrites, r observed, at int64) {
+	if len(o.changed) == 0 {
+		o.blamed = r
+	}
+	o.changed.add(last.Any.After(at)...)
+	for _, root := range last.WithUUIDs.After(at) {
+		if r.uuidTrees.has(root) {
+			o.overtaken.add(root)
+			o.blamed = r
+		}
+	}
 }
 
 // takeBack follows a repetition that has not succeeded.

@@ -132,7 +132,8 @@ func TestOrderOfKeptKeys(t *testing.T) {
 		{"select uuid7()" + stores, addOne, true, false},
 		{"select uuid7()" + builds, addOne, false, false},
 		{"select uuid7()" + builds, unrelated, true, true},
-		{unrelated + " returning id" + builds, unrelated + ";" + addOne, false, false},
+		{unrelated + " returning id" + builds, addOne, false, false},
+		{addOne + " returning id", "insert into ledger values('a copy', 1)", false, false},
 		{enqueue + "; insert into other select count(*) from t", dequeue, true, true},
 		{enqueue + "; update job set n = (select n from job where id = 2) where id = 3", dequeue, true, false},
 	} {
@@ -159,9 +160,10 @@ func TestFetchedUUIDsOvertake(t *testing.T) {
 		return x
 	}
 	first, second := fetch(time.Second), fetch(time.Minute)
+	txn.OrderIDs(first)
 	d.check(d.runAll(second, "insert into ledger select 'larger', 1 + "+balance))
 	d.apply(d.finish(second, v))
-	if err := d.runAll(first, "insert into ledger select 'earlier', 1 + "+balance); !errors.Is(err, txn.ErrConflict) {
+	if err := d.runAll(first, "insert into ledger values('earlier', 1)"); !errors.Is(err, txn.ErrConflict) {
 		t.Errorf("the insert with the smaller key returns %v", err)
 	}
 }
@@ -176,5 +178,23 @@ func TestUUIDsOfManyTables(t *testing.T) {
 	}
 	if !d.interleave([]string{addOne + " returning id"}, 0, inserts, txn.OrderIDs) {
 		t.Error("the insert has a conflict")
+	}
+}
+
+// Values that the client has not seen make no inserts wait, neither by turns nor after a conflict with another cause.
+func TestUnseenUUIDsTakeNoTurns(t *testing.T) {
+	for column, isSeen := range map[string]bool{"n": false, "id": true, "uuid_blob(id)": true} {
+		d, label := open(t, model.NewestVersion), txn.Label{Text: 1, Inserts: true}
+		d.script(ledger)
+		var x *txn.Transaction
+		capture := func(begun *txn.Transaction) {
+			x = begun
+			txn.SetRequest(x, txn.Request{Label: label})
+		}
+		statements := []string{"insert into ledger(n) values(7) returning " + column, "select count(*) from unrelated"}
+		commits := d.interleave(statements, 1, addOne+";"+unrelated, txn.OrderIDs, capture)
+		if takesTurns := txn.HasReservedKeys(x, label); commits || takesTurns != isSeen || txn.Conflicting(x) == label {
+			t.Errorf("with %s, the insert takes turns: %t; the end is %v", column, takesTurns, x.Err())
+		}
 	}
 }

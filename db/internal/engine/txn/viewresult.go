@@ -39,6 +39,8 @@ func (t *Transaction) runOnView(ctx context.Context, w *writer.Writer, f writerF
 	case call.isVirtual, t.hasGrownLarge(w), t.readSet.isLong(), t.hasContendedTable(),
 		w.Conn.Footprint().Changed > maxViewBytes:
 		err = errUnsuited
+	case w.Conn.NextUUIDTime() != 0 && !t.m.watchesWrites.Load():
+		err = errNeedsWriter
 	default:
 		err = cmp.Or(t.m.views.summary.Load(), call.summary).checkPages(w.Conn)
 	}

@@ -132,8 +132,8 @@ func (w *Writer) runMetered(stmt *sqlite.Stmt, steps func() error) error {
 		w.config.Activity.BeginStatement()
 		defer func() { w.config.Activity.endStatement(stmt.Steps()) }()
 	}
-	if w.effects != nil {
-		defer func() { w.NoteUUIDs(w.UUIDTrees(stmt), w.Conn.NextUUIDTime()) }()
+	if w.effects != nil && w.lastWrites != nil {
+		defer w.noteWrite(stmt)
 	}
 	w.Conn.Watch(w.effects, w.Follows(model.ChainedEffects))
 	defer w.Conn.Watch(nil, false)

@@ -2,31 +2,41 @@ package writer
 
 import "github.com/rsqld/rsqld/db/sqlite"
 
-// uuidTimes has, by root page, a time that follows all values of uuid7() that entries have stored in the tree. It may
-// be later than necessary, and no result of an entry depends on it. sqlite.AnyTree stands for the entries before Open.
-type uuidTimes map[int32]int64
+// TreeTimes has a time for each table and index, by its root page. That of sqlite.AnyTree applies to all.
+type TreeTimes map[int32]int64
 
-// NoteUUIDs records that an entry stores values of uuid7() before a time in some trees.
-func (w *Writer) NoteUUIDs(roots []int32, unixNano int64) {
+// Raise gives some trees at least a time.
+func (t TreeTimes) Raise(roots []int32, unixNano int64) {
 	for _, root := range roots {
-		w.uuidTimes[root] = max(w.uuidTimes[root], unixNano)
+		t[root] = max(t[root], unixNano)
 	}
 }
 
-// UUIDTrees returns the trees in which the statement that has just run may have stored new values of uuid7().
-func (w *Writer) UUIDTrees(stmt *sqlite.Stmt) (roots []int32) {
-	if w.Conn.NextUUIDTime() == 0 {
-		return nil
-	}
-	return stmt.Filled()
-}
-
-// TreesWithUUIDsAfter returns the trees in which entries may have stored a value of uuid7() with a later time.
-func (w *Writer) TreesWithUUIDsAfter(unixNano int64) (roots []int32) {
-	for root, next := range w.uuidTimes {
-		if next > unixNano {
+// After returns the trees with a later time.
+func (t TreeTimes) After(unixNano int64) (roots []int32) {
+	for root, at := range t {
+		if at > unixNano {
 			roots = append(roots, root)
 		}
 	}
 	return roots
+}
+
+// LastWrites tells when entries have last filled each tree: at all, and with new values of uuid7(). The times may be
+// too late, and no result of an entry depends on them.
+type LastWrites struct{ Any, WithUUIDs TreeTimes }
+
+// WatchWrites returns the LastWrites. Few databases need them, so the recording begins at the first call.
+func (w *Writer) WatchWrites() *LastWrites {
+	if w.lastWrites == nil {
+		w.lastWrites = &LastWrites{TreeTimes{sqlite.AnyTree: w.State.Time}, TreeTimes{sqlite.AnyTree: w.State.Time}}
+	}
+	return w.lastWrites
+}
+
+// noteWrite follows each statement of an entry after WatchWrites.
+func (w *Writer) noteWrite(stmt *sqlite.Stmt) {
+	roots, next := stmt.Filled(), w.Conn.NextUUIDTime()
+	w.lastWrites.Any.Raise(roots, max(w.State.Time, next))
+	w.lastWrites.WithUUIDs.Raise(roots, next)
 }
