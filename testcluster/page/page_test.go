@@ -64,7 +64,7 @@ func TestFailover(t *testing.T) {
 	evaluate[bool](b, `[...document.querySelectorAll("#sentences li")]
 		.find((e) => e.textContent.includes(`+js(old+" does not answer")+`)).querySelector("button").click(), true`)
 	b.until(`document.body.dataset.past !== undefined && ` + unreachable(old))
-	b.do(chromedp.Click("#live"))
+	b.do(chromedp.SendKeys("#live", kb.Enter)) // a click can miss, because the list of problems moves the button
 	b.until(`document.body.dataset.past === undefined && !document.querySelector(".node.unreachable")`)
 }
 
