@@ -21,11 +21,11 @@ import (
 //
 // Stored values move behind the last commit, one statement after the other, as long as that changes no result. Once it
 // would, the client has seen one, and the transaction keeps all of them. Kept values are like reserved ids (see
-// idorder.go), so two cases are conflicts:
+// idorder.go). Clients and statements can copy values, so each table that a transaction fills after its first value may
+// contain them. Two cases are conflicts:
 //
-//   - Under OrderIDs, a larger value is committed to their table first.
-//   - The transaction fills and traverses a table, and a later write to it is committed first. Any table and any write
-//     count here, because clients can copy values.
+//   - Under OrderIDs, an entry that has generated a larger value fills such a table, and is committed first.
+//   - The transaction traverses such a table, and any later write to it is committed first.
 
 // uuidTick is at least the time, in nanoseconds, that uuid7() tells apart.
 const uuidTick = 250
@@ -49,12 +49,12 @@ type uuidOrder struct {
 	// next is the earliest time whose values exceed all earlier ones. The clock alone does not ensure that: it can
 	// stand still, and many values of one statement run ahead of it.
 	next int64
-	// areKept reports that the client has seen a value, and hasRead that a read has generated one.
-	areKept, hasRead bool
+	// areKept reports that the client has seen a value.
+	areKept bool
 	// returning contains the writes that seem to have returned a new value.
 	returning []Label
 	// filled has the trees that may have received a value. Since the statement blamed, entries have filled those in
-	// changed, and stored a larger value in those in overtaken.
+	// changed, and may have stored a larger value in those in overtaken.
 	filled, traversed, changed, overtaken rootSet
 	blamed                                observed
 }
@@ -91,7 +91,7 @@ func (t *Transaction) uuidTreesOfRead(w *writer.Writer) rootSet {
 	if !t.hasNewUUIDs(w) {
 		return nil
 	}
-	t.uuids.areKept, t.uuids.hasRead = true, true
+	t.uuids.areKept = true
 	return rootSet{sqlite.AnyTree}
 }
 
@@ -118,9 +118,10 @@ func showsUUID(row []byte, unixNano int64) bool {
 	return bytes.Contains(row, prefix) || bytes.Contains(row, hex.AppendEncode(nil, prefix))
 }
 
-// noteCommit tells the writer about the values of reads, which the entry has only as arguments.
+// noteCommit tells the writer about the values that the transaction may have copied. Its entry has those only as
+// arguments.
 func (o *uuidOrder) noteCommit(w *writer.Writer) {
-	if o.hasRead {
+	if o.next != 0 {
 		w.WatchWrites().WithUUIDs.Raise(o.filled, o.next)
 	}
 }
@@ -161,18 +162,15 @@ func (t *Transaction) placeUUIDs(w *writer.Writer, r observed, m *uuidMove) {
 	}
 }
 
-// noteLaterWrites notes the entries that follow the kept values of a statement.
+// noteLaterWrites notes the entries that follow the kept values of a statement. It prefers to blame a statement that
+// was itself overtaken, because turns for that one prevent the next conflict.
 func (o *uuidOrder) noteLaterWrites(last *writer.LastWrites, r observed, at int64) {
-	if len(o.changed) == 0 {
+	overtaken := last.WithUUIDs.After(at)
+	if len(o.changed) == 0 || r.uuidTrees.overlaps(overtaken) {
 		o.blamed = r
 	}
 	o.changed.add(last.Any.After(at)...)
-	for _, root := range last.WithUUIDs.After(at) {
-		if r.uuidTrees.has(root) {
-			o.overtaken.add(root)
-			o.blamed = r
-		}
-	}
+	o.overtaken.add(overtaken...)
 }
 
 // takeBack follows a repetition that has not succeeded.

@@ -130,6 +130,10 @@ func TestOrderOfKeptKeys(t *testing.T) {
 		{returns, addOne, true, false},
 		{returns, unrelated, true, true},
 		{"select uuid7()" + stores, addOne, true, false},
+		{unrelated + " returning id" + stores, addOne, true, false},
+		{unrelated + " returning id" + stores, "insert into other values(1)", true, true},
+		{returns, unrelated + "; insert into ledger select max(id), 1 from unrelated", true, false},
+		{returns, "update ledger set n = 5", true, true},
 		{"select uuid7()" + builds, addOne, false, false},
 		{"select uuid7()" + builds, unrelated, true, true},
 		{unrelated + " returning id" + builds, addOne, false, false},
@@ -148,23 +152,26 @@ func TestOrderOfKeptKeys(t *testing.T) {
 	}
 }
 
-// No entry generates the keys that clients have fetched with SELECT.
-func TestFetchedUUIDsOvertake(t *testing.T) {
-	d, v := open(t, model.NewestVersion), model.SessionValues{}
-	d.script(ledger)
-	fetch := func(at time.Duration) *txn.Transaction {
-		x := d.begin(true, v)
-		r, _, err := x.Run(t.Context(), txn.StepOptions{UnixNano: int64(at)}, "select uuid7()", new(model.Arguments))
-		d.check(err)
-		d.check(r.Rows.Close())
-		return x
-	}
-	first, second := fetch(time.Second), fetch(time.Minute)
-	txn.OrderIDs(first)
-	d.check(d.runAll(second, "insert into ledger select 'larger', 1 + "+balance))
-	d.apply(d.finish(second, v))
-	if err := d.runAll(first, "insert into ledger values('earlier', 1)"); !errors.Is(err, txn.ErrConflict) {
-		t.Errorf("the insert with the smaller key returns %v", err)
+// Two clients fetch a key each and copy it into the ledger, so no statement generates a value there.
+func TestCopiedUUIDsOvertake(t *testing.T) {
+	sources := []string{"select uuid7()", unrelated + " returning id", "insert into other values(uuid7()) returning a"}
+	for _, pair := range [][2]int{{0, 0}, {0, 1}, {1, 0}, {1, 2}} {
+		d, v := open(t, model.NewestVersion), model.SessionValues{}
+		d.script(ledger)
+		fetch := func(source int, at time.Duration) *txn.Transaction {
+			x := d.begin(true, v)
+			txn.OrderIDs(x)
+			r, _, err := x.Run(t.Context(), txn.StepOptions{UnixNano: int64(at)}, sources[source], new(model.Arguments))
+			d.check(err)
+			d.check(r.Rows.Close())
+			return x
+		}
+		first, second := fetch(pair[0], time.Second), fetch(pair[1], time.Minute)
+		d.check(d.runAll(second, "insert into ledger values('larger', 1)"))
+		d.apply(d.finish(second, v))
+		if err := d.runAll(first, "insert into ledger values('earlier', 1)"); !errors.Is(err, txn.ErrConflict) {
+			t.Errorf("with the sources %v, the insert with the smaller key returns %v", pair, err)
+		}
 	}
 }
 

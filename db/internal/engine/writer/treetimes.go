@@ -38,5 +38,7 @@ func (w *Writer) WatchWrites() *LastWrites {
 func (w *Writer) noteWrite(stmt *sqlite.Stmt) {
 	roots, next := stmt.Filled(), w.Conn.NextUUIDTime()
 	w.lastWrites.Any.Raise(roots, max(w.State.Time, next))
-	w.lastWrites.WithUUIDs.Raise(roots, next)
+	if next != 0 {
+		w.lastWrites.WithUUIDs.Raise(roots, next)
+	}
 }
