@@ -40,6 +40,26 @@ func FuzzAdvice(f *testing.F) {
 	})
 }
 
+func TestPatternsSelectNoMore(t *testing.T) {
+	conn := database(t, `create table "a\b"(a)`, "create table ab(a)", `create table " l"(a)`, "create table l(a)",
+		"create table a_c(a)", "create table abc(a)")
+	for pattern, want := range map[string]string{
+		`a\b`: `a\b`, `a\\b`: `a\b`, " l": " l", "l ": "l", `a\_c`: "a_c", ` a\_c`: "a_c", "a_c": "a_c,abc",
+	} {
+		schema, err := Read(conn, pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var names []string
+		for _, table := range schema.Tables {
+			names = append(names, table.Name)
+		}
+		if got := strings.Join(names, ","); got != want {
+			t.Errorf("%q selects %q, want %q", pattern, got, want)
+		}
+	}
+}
+
 func TestUnmatched(t *testing.T) {
 	conn := database(t, "create table order_items(a)", "create index by_a on order_items(a)",
 		"create view Totals as select 1", "create virtual table notes using fts5(a)")
