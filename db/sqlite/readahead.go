@@ -23,8 +23,9 @@ type readAhead struct {
 }
 
 // breakEven is the part of a large window that costs as much in single pages as the whole in one request. A cloud
-// volume transfers 4 to 30 pages in the time that it charges for a request.
-const breakEven = maxWindow / 4
+// volume transfers 4 to 30 pages in the time that it charges for a request. The part is more than a quarter, because
+// reading the file once for each of four trees takes longer than single pages do on a volume with little bandwidth.
+const breakEven = maxWindow * 5 / 16
 
 // maxCredit is what a walk may waste when its tree becomes scattered.
 const maxCredit = 4 * maxWindow

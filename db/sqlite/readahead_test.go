@@ -15,7 +15,7 @@ func TestReadAheadCost(t *testing.T) {
 		{1, 900, 100 << 10, 150},
 		{1, 20000, 40 << 10, 150},                          // the second pass of the check omits the overflow pages
 		{2, 900, 100 << 10, 250}, {3, 900, 100 << 10, 350}, // once for each table, which is cheaper than single pages
-		{8, 900, minWindow, 150}, {30, 900, minWindow, 150}, {30, 20000, minWindow, 150},
+		{4, 900, minWindow, 150}, {8, 900, minWindow, 150}, {30, 900, minWindow, 150}, {30, 20000, minWindow, 150},
 	} {
 		path := tempFile(t)
 		writer := mustOpen(t, path, WriterOptions(NewClock()))
