@@ -15,25 +15,33 @@ import (
 const (
 	// pacedAfter is the number of consecutive outdated snapshots after which the leader limits the rate.
 	pacedAfter = 2
-	// pacedAgain is that number for the first further attempt, after two rate-limited transfers have not sufficed.
-	pacedAgain = 16
+	// A peer may be too slow for the writes themselves, and must not delay them forever. So it gets maxPaced such
+	// transfers, and further ones only after it has needed no snapshot for paceMemory.
+	maxPaced   = 2
+	paceMemory = time.Hour
 	// paceReserve is the allowed ratio of the duration of a transfer to that of the previous one.
 	paceReserve = 1.5
 )
-
-// isPaced reports whether the transfer after so many outdated snapshots limits the rate. A peer may be too slow for the
-// writes themselves, and must not delay them forever, so further attempts become ever rarer.
-func isPaced(outdated int) bool {
-	isPowerOfTwo := outdated&(outdated-1) == 0
-	return outdated == pacedAfter || outdated == pacedAfter+1 || outdated >= pacedAgain && isPowerOfTwo
-}
 
 // snapshotTransfer measures the transfers of snapshots to a peer.
 type snapshotTransfer struct {
 	started  time.Time     // start of the current transfer, or zero
 	previous time.Duration // duration of the previous transfer
 	count    int           // PeerStatus.Snapshots at the start
-	ended    time.Time     // end of the previous transfer if its rate was limited, or zero
+	ended    time.Time     // end of the previous transfer
+	isPaced  bool          // whether the newest transfer limits the rate
+	paced    int           // number of transfers that have done so, except those that have failed
+}
+
+// begin starts the measurement of a transfer that follows so many outdated snapshots.
+func (t *snapshotTransfer) begin(now time.Time, outdated int) {
+	if t.isPaced && outdated != t.count {
+		t.paced++
+	}
+	if now.Sub(t.ended) >= paceMemory {
+		t.paced = 0
+	}
+	t.started, t.count, t.isPaced = now, outdated, outdated >= pacedAfter && t.paced < maxPaced
 }
 
 // Pace limits the rate of proposals during a transfer. It is called once per tick. wait reports whether proposals must
@@ -46,22 +54,18 @@ func (r *Retention) Pace(now time.Time, status *raft.Status) (wait bool, late ra
 			t = &snapshotTransfer{}
 			r.transfers[peer.ID] = t
 		}
-		paced := isPaced(peer.Snapshots)
 		sending := peer.State == "snapshot"
 		if !t.started.IsZero() && (!sending || peer.Snapshots > t.count) { // the next one can begin within a tick
-			t.previous, t.started, t.ended = now.Sub(t.started), time.Time{}, time.Time{}
-			if isPaced(t.count) {
-				t.ended = now
-			}
+			t.previous, t.started, t.ended = now.Sub(t.started), time.Time{}, now
 		}
 		if sending && t.started.IsZero() {
-			t.started, t.count = now, peer.Snapshots
-			if paced {
+			t.begin(now, peer.Snapshots)
+			if t.isPaced {
 				late = peer.ID
 			}
 		}
 		usesLog := peer.State == "replicate" || peer.State == "probe" // it is probed while its own log is full
-		if paced && sending || !t.ended.IsZero() && peer.Alive && usesLog {
+		if t.isPaced && (sending || peer.Alive && usesLog) {
 			part := t.allowed(now)
 			wait = wait || part < 1 && float64(r.log.After(peer.Has)) > part*float64(r.above(cutSegments))
 		}

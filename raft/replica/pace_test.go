@@ -43,16 +43,24 @@ func TestPaceAfterTransfer(t *testing.T) {
 	}
 }
 
+// A peer is too slow for the writes. It never catches up, or only for a moment after every fifth snapshot.
 func TestPaceGivesUpOnSlowPeer(t *testing.T) {
-	r := NewRetention(halfFullLog{}, Limits{MaxLogBytes: 1 << 30})
-	var paced []int
-	for second := range 1000 {
-		status := &raft.Status{Peers: []raft.PeerStatus{{ID: 2, State: "snapshot", Snapshots: second / 10}}}
-		if wait, _ := r.Pace(time.Unix(int64(second), 0), status); wait {
-			paced = append(paced, second/10)
+	for _, cycle := range []int{1000, 5} {
+		r, now := NewRetention(halfFullLog{}, Limits{MaxLogBytes: 1 << 30}), time.Unix(0, 0)
+		for range 2 {
+			var paced []int
+			for second := range 10000 {
+				now = now.Add(time.Second)
+				peer := raft.PeerStatus{ID: 2, State: "snapshot", Snapshots: second / 10 % cycle}
+				if wait, _ := r.Pace(now, &raft.Status{Peers: []raft.PeerStatus{peer}}); wait {
+					paced = append(paced, second/10)
+				}
+			}
+			if paced = slices.Compact(paced); !slices.Equal(paced, []int{2, 3}) {
+				t.Errorf("with a cycle of %d, proposals wait in the transfers %v", cycle, paced)
+			}
+			r.Pace(now, &raft.Status{Peers: []raft.PeerStatus{{ID: 2, State: "replicate"}}})
+			now = now.Add(time.Hour)
 		}
-	}
-	if paced = slices.Compact(paced); !slices.Equal(paced, []int{2, 3, 16, 32, 64}) {
-		t.Errorf("proposals wait after so many outdated snapshots: %v", paced)
 	}
 }
