@@ -47,11 +47,12 @@ func (c *Conn) divide(r Request) (parts []Request, _ error) {
 	nesting := c.TxInfo().Nesting
 	var stray error // an end without a transaction would fail only after the statements before it have committed
 	isBoundary := func(statement string) bool {
-		wasOpen, isControl := nesting.Open(), sqltext.ParseControl(statement) != sqltext.NoControl
+		control := sqltext.ParseControl(statement)
+		wasOpen, isControl := nesting.Open(), control != sqltext.NoControl
 		if isControl && r.Statements != nil { // the node refuses it
 			return false
 		}
-		if control := sqltext.ParseControl(statement); r.Atomic && !wasOpen && control == sqltext.Commit {
+		if r.Atomic && !wasOpen && control == sqltext.Commit {
 			stray = noTransaction("commit")
 		} else if r.Atomic && !wasOpen && control == sqltext.Rollback {
 			stray = noTransaction("rollback")
