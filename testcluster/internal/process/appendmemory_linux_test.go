@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -15,18 +16,27 @@ import (
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
-// TestDrillTransactionsMemory proves that the memory of nodes does not grow under transactions of both kinds. The
-// processes of TestDrillTransactions do not live long enough to show a leak.
+// TestDrillTransactionsMemory proves that the memory, goroutines and open files of nodes do not grow under transactions
+// of both kinds. The processes of TestDrillTransactions do not live long enough to show a leak.
 func TestDrillTransactionsMemory(t *testing.T) {
 	t.Parallel()
 	const (
 		clients, samples = 16, 200
 		// A quarter of the commits fills the caches, of which the result chains hold the most entries.
 		commits = 4 * (64 << 10)
-		// The heap of a collected language varies, so that a tenth and slackKiB more are no growth.
-		slackKiB = 4 << 10
 	)
-	nodes := Trio(t)
+	nodes := Trio(t, "--http", "127.0.0.1:0")
+	token := nodes[0].NewUser("monitor", "admin")
+	// The values vary with the collector and the running requests, so that a tenth and slack more are no growth.
+	resources := []struct {
+		name    string
+		slack   int
+		measure func(*Process) int
+	}{
+		{"kib", 4 << 10, func(p *Process) int { return Memory(t, p, "RssAnon") }},
+		{"goroutines", clients, func(p *Process) int { return p.gauge("go_goroutines", token) }},
+		{"files", clients, func(p *Process) int { return p.gauge("process_open_fds", token) }},
+	}
 	databases := drillDatabases(t, nodes[0].Config())
 	for _, database := range databases {
 		nodes[0].In(database).Exec("create table account(id integer primary key, balance); create table recent(id integer primary key, client, text)",
@@ -61,21 +71,26 @@ func TestDrillTransactionsMemory(t *testing.T) {
 			}
 		})
 	}
-	kib := make([][]int, len(nodes))
+	series := make(map[string][]int)
 	for range samples {
 		harness.AwaitMore(t, commits/samples, "commits", committed.total)
-		for i, p := range nodes {
-			kib[i] = append(kib[i], Memory(t, p, "RssAnon"))
+		for _, p := range nodes {
+			for _, r := range resources {
+				series[p.Name+r.name] = append(series[p.Name+r.name], r.measure(p))
+			}
 		}
 	}
 	finish()
 	line := fmt.Sprintf("committed=%d", committed.total())
-	for i, p := range nodes {
-		early, late := middle(kib[i][samples/4:samples/2]), middle(kib[i][samples*3/4:])
-		if early == 0 || late > early+early/10+slackKiB {
-			t.Errorf("%s has %d KiB in the second quarter and %d KiB in the last one: %v", p.Name, early, late, kib[i])
+	for _, p := range nodes {
+		for _, r := range resources {
+			values := series[p.Name+r.name]
+			early, late := middle(values[samples/4:samples/2]), middle(values[samples*3/4:])
+			if early == 0 || late > early+early/10+r.slack {
+				t.Errorf("%s has %d %s in the second quarter and %d in the last one: %v", p.Name, early, r.name, late, values)
+			}
+			line += fmt.Sprintf(" %s_%s=%d..%d", p.Name, r.name, early, late)
 		}
-		line += fmt.Sprintf(" %s_kib=%d..%d", p.Name, early, late)
 	}
 	for _, p := range nodes {
 		for i, database := range databases {
@@ -104,6 +119,20 @@ func deposit(ctx context.Context, pool *sql.DB, client int, random *rand.Rand) e
 		_, err := tx.Exec("delete from recent where client = ? and id <> ?", client, id)
 		return err
 	})
+}
+
+// gauge returns a metric without labels.
+func (p *Process) gauge(name, token string) (value int) {
+	p.t.Helper()
+	p.eventually("to report "+name, func(ctx context.Context) error {
+		_, metrics, err := p.fetch(ctx, "/metrics", token)
+		if err == nil {
+			_, rest, _ := strings.Cut(metrics, "\n"+name+" ")
+			_, err = fmt.Sscan(rest, &value)
+		}
+		return err
+	})
+	return value
 }
 
 // middle returns the median.
