@@ -87,6 +87,38 @@ func TestLeaderWithHungRead(t *testing.T) {
 	})
 }
 
+// A long read needs no log, so it stays at a node that yields. Virtual time would stop while it computes.
+func TestLongReadStaysAtHungLog(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for five election timeouts in real time")
+	}
+	t.Parallel()
+	Start(t, Options{RealTime: true}, func(c *Cluster) {
+		n := c.Follower()
+		a := c.application(driver.Config{Target: driver.TargetAny}, c.startingWith(n)...)
+		ctx, cancel := context.WithCancel(c.Context())
+		var reading sync.WaitGroup
+		defer reading.Wait()
+		defer cancel()
+		reading.Go(func() {
+			const endless = "with recursive n(i) as (select 1 union all select i from n) select count(*) from n"
+			if err := a.QueryRowContext(ctx, endless).Scan(new(int)); ctx.Err() == nil {
+				c.Errorf("the read ends with %v", err)
+			}
+		})
+		c.Eventually("a long read", func() bool { return a.questions.Load() > 5 })
+		moves, release := a.moves.Load(), n.disk.hang()
+		defer release()
+		c.Leader().Exec("insert into t values(1)")
+		c.Eventually("the node to yield", func() bool { return strings.Contains(fmt.Sprint(n.readiness()), "its disk hangs") })
+		asked := a.questions.Load()
+		c.Eventually("further questions", func() bool { return a.questions.Load() > asked+3 })
+		if a.moves.Load() != moves {
+			c.Errorf("the read has left its node")
+		}
+	})
+}
+
 func TestSlowDisksKeepTheirLeader(t *testing.T) {
 	scenario := func(c *Cluster) {
 		leader := c.Leader()

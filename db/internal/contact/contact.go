@@ -17,4 +17,6 @@ type Answer struct {
 	Busy bool `column:"busy"`
 	// Hangs reports that the member answers, but says that its disk does not. Heard is then false.
 	Hangs bool `column:"hangs,optional"`
+	// Computes reports that a long read makes progress at that member all the same.
+	Computes bool `column:"computes,optional"`
 }

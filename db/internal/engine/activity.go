@@ -134,6 +134,9 @@ func (s *Set) ObserveFiles() (reads, all FileProgress) {
 	return reads, FileProgress{a.Operations.Load(), a.Waiting.Load() > 0}
 }
 
+// LongReadProgress returns a number that grows while a long read of any database computes.
+func (s *Set) LongReadProgress() int64 { return s.root.reads.Limits().LongTicks.Load() }
+
 // Halt interrupts the running entry before the Set is closed. Apply then fails with ErrClosed and stores nothing, so
 // that the next start executes the entry again. Reads and all passes over whole files end too.
 func (s *Set) Halt() {

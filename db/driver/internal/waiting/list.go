@@ -28,7 +28,7 @@ const (
 	// Outcome means that the request would fail, although its node may yet answer. It never leaves early.
 	Outcome Stake = iota
 	// WorkAtNode is the stake of a read. Its node can finish it without the cluster, so a long one stays
-	// unless the disk hangs.
+	// unless the disk hangs and no long read makes progress.
 	WorkAtNode
 	// WorkAtLeader is the stake of a write that can be repeated. It stays while the leader is busy with it, or
 	// could not execute a retry.
@@ -117,8 +117,8 @@ func (l *List) Answered(q Question, a contact.Answer, now time.Time) (leaving []
 		if r.Node == q.Node && r.mayLeave(q, a) {
 			r.hasLeft, leaving = true, append(leaving, r)
 			delete(l.requests, r)
-		} else if r.Node == q.Node && r.Stake == WorkAtNode { // no later answer about a silent node would move it
-			delete(l.requests, r)
+		} else if r.Node == q.Node && r.Stake == WorkAtNode && !a.Hangs {
+			delete(l.requests, r) // no later answer about a silent node would move it
 		}
 	}
 	return leaving
@@ -128,7 +128,7 @@ func (l *List) Answered(q Question, a contact.Answer, now time.Time) (leaving []
 func (r *Request) mayLeave(q Question, a contact.Answer) bool {
 	switch {
 	case r.Stake == WorkAtNode:
-		return !r.isLong || a.Hangs
+		return !r.isLong || a.Hangs && !a.Computes
 	case r.Stake == WorkAtLeader && a.Busy:
 		return false
 	case r.Stake == Transaction || r.isLong:

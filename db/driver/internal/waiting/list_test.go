@@ -34,7 +34,7 @@ func TestWhoLeaves(t *testing.T) {
 	} {
 		for answer, want := range map[contact.Answer]bool{
 			{Heard: true}: false, {Pending: true}: test.ifPending, {}: test.ifLost, {Busy: true}: test.ifBusy,
-			{Hangs: true}: true,
+			{Hangs: true}: true, {Hangs: true, Computes: true}: test.ifLost,
 		} {
 			l, now := NewList(), time.Now()
 			r, elsewhere := &Request{Node: 1, Stake: test.stake}, &Request{Node: 2, Stake: test.stake}
@@ -49,6 +49,18 @@ func TestWhoLeaves(t *testing.T) {
 			if (len(leaving) == 1) != want || l.Remove(r) != want || l.Remove(elsewhere) || !l.IsEmpty() {
 				t.Errorf("%s, %+v: %d requests leave", name, answer, len(leaving))
 			}
+		}
+	}
+}
+
+// Another read may have been the one that computed.
+func TestLongReadLeavesWhenNoneComputes(t *testing.T) {
+	l, now := NewList(), time.Now()
+	l.Add(&Request{Node: 1, Stake: WorkAtNode}, now)
+	now = now.Add(longRequest)
+	for i, answer := range []contact.Answer{{Heard: true}, {Hangs: true, Computes: true}, {Hangs: true}} {
+		if leaving := l.Answered(Question{Node: 1, asked: now}, answer, now); (len(leaving) == 1) != (i == 2) {
+			t.Errorf("%+v: %d requests leave", answer, len(leaving))
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/engine/files"
@@ -60,6 +61,8 @@ type Limits struct {
 	Memory *memory.Budget
 	// Timeout is the maximum duration of a read unless sql.reader_timeout is set.
 	Timeout time.Duration
+	// LongTicks grows while a long read computes.
+	LongTicks atomic.Int64
 
 	// computing limits the reads that have a turn together with those on their first page (see firstpage.go).
 	computing *share.Pool

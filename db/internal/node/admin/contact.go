@@ -26,11 +26,12 @@ func (c *caller) contact(ctx context.Context, term raft.Term, args []string) (*s
 		return rows.Encode(contact.Answer{Heard: true}), nil
 	}
 	work := c.session.WorkAt(raft.ID(id))
-	work.Hangs = hangs
+	work.Hangs, work.Computes = hangs, hangs && c.admin.cluster.Computes(raft.ID(id))
 	return rows.Encode(work), nil
 }
 
 // disk implements the verb by which a peer whose disk hangs asks about the disk of this node.
 func (c *caller) disk(_ context.Context, _ raft.Term, args []string) (*session.Table, *fault.Error) {
-	return rows.Encode(c.admin.cluster.AnswerDisk(c.session.Peer, args[0] == "true")), nil
+	yields, computes := args[0] == "true", args[1] == "true"
+	return rows.Encode(c.admin.cluster.AnswerDisk(c.session.Peer, yields, computes)), nil
 }

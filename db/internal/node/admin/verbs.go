@@ -44,7 +44,7 @@ var Verbs = map[string]verb{
 	"may_stop":       {Role: identity.RoleRead, Minimum: 1, maximum: 1, run: (*caller).mayStop},
 	"condition":      {Role: identity.RoleRead, peers: true, Learner: true, run: (*caller).condition},
 	"load":           {Role: identity.RoleRead, peers: true, Learner: true, run: (*caller).load},
-	"disk":           {Role: identity.RoleRead, peers: true, Learner: true, Minimum: 1, maximum: 1, run: (*caller).disk},
+	"disk":           {Role: identity.RoleRead, peers: true, Learner: true, Minimum: 2, maximum: 2, run: (*caller).disk},
 	"http":           {Role: identity.RoleRead, peers: true, run: (*caller).http},
 	"reads":          {Role: identity.RoleRead, peers: true, Learner: true, run: (*caller).reads},
 	"whoami":         {Role: identity.RoleRead, bound: true, run: (*caller).whoami},

@@ -62,7 +62,7 @@ func New(c Config) *Cluster {
 	return &Cluster{
 		databases: c.Databases, disk: c.Disk, endpoint: c.Endpoint, engine: c.Databases.Default(), life: c.Life,
 		measured: c.Measured, replica: c.Replica, self: c.Self, version: c.Version, noLeaderWait: c.NoLeaderWait,
-		timeout: c.Timeout, transactionTime: c.TransactionTime, hung: hungDisks{yieldedAt: make(map[raft.ID]time.Time)},
+		timeout: c.Timeout, transactionTime: c.TransactionTime, hung: hungDisks{yielded: make(map[raft.ID]yieldMessage)},
 	}
 }
 

@@ -54,8 +54,15 @@ type hungDisks struct {
 	slowAt time.Time
 	// hang describes the operation of this node that hangs, or is empty.
 	hang string
-	// yieldedAt contains the time of the last message of each member that yields.
-	yieldedAt map[raft.ID]time.Time
+	// yielded contains the last message of each member that yields.
+	yielded map[raft.ID]yieldMessage
+}
+
+// yieldMessage is what a member that yields has said about itself.
+type yieldMessage struct {
+	at time.Time
+	// computes reports that a long read has made progress there, and so may not need the disk.
+	computes bool
 }
 
 // stopwatch measures how long one kind of operation has waited at a position. It counts observations instead of reading
@@ -76,6 +83,7 @@ func (s *stopwatch) observe(now engine.FileProgress) time.Duration {
 func (cl *Cluster) WatchDisk(ctx context.Context, logger *slog.Logger, changed func()) {
 	var log, reads, bulk stopwatch
 	isApproved := false // by the last answers of the voters, during which the operation may have ended
+	var computed int64
 	for {
 		status := cl.replica.Status()
 		read, other := cl.databases.ObserveFiles()
@@ -96,7 +104,9 @@ func (cl *Cluster) WatchDisk(ctx context.Context, logger *slog.Logger, changed f
 				logger.Info("the disk answers again", "node", cl.self.Node)
 			}
 		}
-		isApproved = waited >= limit && shouldYield(cl.askDisks(ctx), waited >= bulkFactor*limit)
+		progress := cl.databases.LongReadProgress()
+		isApproved = waited >= limit && shouldYield(cl.askDisks(ctx, progress != computed), waited >= bulkFactor*limit)
+		computed = progress
 		pause := transport.UntilNext(idleStep)
 		if stored.Waits || read.Waits || other.Waits {
 			pause = hangStep
@@ -132,9 +142,9 @@ func shouldYield(voters []DiskRow, isLong bool) bool {
 	return 2*able > len(voters)
 }
 
-// askDisks returns the state of each voter's disk, and tells the voters whether this node yields. A node that
-// yields also tells the learners, which may be waiting for a copy of its database.
-func (cl *Cluster) askDisks(ctx context.Context) []DiskRow {
+// askDisks returns the state of each voter's disk, and tells the voters whether this node yields and whether a long read
+// computes. A node that yields also tells the learners, which may be waiting for a copy of its database.
+func (cl *Cluster) askDisks(ctx context.Context, computes bool) []DiskRow {
 	ctx, cancel := context.WithTimeout(ctx, cl.AnswerTimeout(hangTime/2))
 	defer cancel()
 	configuration := cl.replica.Status().Configuration
@@ -143,13 +153,14 @@ func (cl *Cluster) askDisks(ctx context.Context) []DiskRow {
 		asked = slices.Concat(asked, configuration.Learners)
 	}
 	disks := make([]DiskRow, len(asked))
+	args := []string{strconv.FormatBool(cl.Yields()), strconv.FormatBool(computes)}
 	var asking sync.WaitGroup
 	for i, id := range asked {
 		if disks[i].IsSlow = true; id == cl.self.Node || !cl.endpoint.Connected(id) {
 			continue
 		}
 		asking.Go(func() {
-			disk, failed := QueryOne[DiskRow](ctx, cl, id, "disk", strconv.FormatBool(cl.Yields()))
+			disk, failed := QueryOne[DiskRow](ctx, cl, id, "disk", args...)
 			if failed == nil {
 				disks[i] = disk
 			} else if failed.Class == sqlpb.Class_CLASS_PROTOCOL { // a voter before 0.8.0 does not know the verb
@@ -161,14 +172,14 @@ func (cl *Cluster) askDisks(ctx context.Context) []DiskRow {
 	return disks[:len(configuration.Voters)]
 }
 
-// AnswerDisk answers the verb disk of a member, which says whether it yields. An idle disk proves nothing, so this node
-// first syncs a file. If that fails or the last attempt still runs, it could not take over.
-func (cl *Cluster) AnswerDisk(from raft.ID, yields bool) DiskRow {
+// AnswerDisk answers the verb disk of a member. An idle disk proves nothing, so this node first syncs a file. If that
+// fails or the last attempt still runs, it could not take over.
+func (cl *Cluster) AnswerDisk(from raft.ID, yields, computes bool) DiskRow {
 	h := &cl.hung
 	h.mu.Lock()
 	own := h.own
 	if yields {
-		h.yieldedAt[from] = time.Now()
+		h.yielded[from] = yieldMessage{time.Now(), computes}
 	}
 	h.mu.Unlock()
 	if yields || own.IsSlow {
@@ -196,7 +207,14 @@ func (cl *Cluster) HasYielded(id raft.ID) bool {
 	limit := cl.AnswerTimeout(yieldTime)
 	cl.hung.mu.Lock()
 	defer cl.hung.mu.Unlock()
-	return time.Since(cl.hung.yieldedAt[id]) < limit
+	return time.Since(cl.hung.yielded[id].at) < limit
+}
+
+// Computes reports whether a long read makes progress at a member that has yielded.
+func (cl *Cluster) Computes(id raft.ID) bool {
+	cl.hung.mu.Lock()
+	defer cl.hung.mu.Unlock()
+	return cl.hung.yielded[id].computes
 }
 
 // Yields reports whether the disk of this node hangs, and others can take over.
