@@ -14,6 +14,7 @@ import (
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/httpapi"
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 const hungDiskPause = 5 * time.Second
@@ -96,6 +97,12 @@ func TestLongReadStaysAtHungLog(t *testing.T) {
 	Start(t, Options{RealTime: true}, func(c *Cluster) {
 		n := c.Follower()
 		a := c.application(driver.Config{Target: driver.TargetAny}, c.startingWith(n)...)
+		var attempts atomic.Int64
+		a.onSend = func(frame *sqlpb.ClientFrame) {
+			if frame.GetExecute() != nil {
+				attempts.Add(1)
+			}
+		}
 		ctx, cancel := context.WithCancel(c.Context())
 		var reading sync.WaitGroup
 		defer reading.Wait()
@@ -107,14 +114,13 @@ func TestLongReadStaysAtHungLog(t *testing.T) {
 			}
 		})
 		c.Eventually("a long read", func() bool { return a.questions.Load() > 5 })
-		moves, release := a.moves.Load(), n.disk.hang()
-		defer release()
+		defer n.disk.hang()()
 		c.Leader().Exec("insert into t values(1)")
 		c.Eventually("the node to yield", func() bool { return strings.Contains(fmt.Sprint(n.readiness()), "its disk hangs") })
 		asked := a.questions.Load()
 		c.Eventually("further questions", func() bool { return a.questions.Load() > asked+3 })
-		if a.moves.Load() != moves {
-			c.Errorf("the read has left its node")
+		if attempts.Load() != 1 {
+			c.Errorf("the read was sent %d times", attempts.Load())
 		}
 	})
 }
