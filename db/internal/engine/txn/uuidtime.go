@@ -134,7 +134,12 @@ func (t *Transaction) checkUUIDOrder() error {
 	if !isOvertaken && !slices.ContainsFunc(o.filled, isSeen) {
 		return nil
 	}
-	t.blame(o.blamed, true)
+	if t.viewing.call == nil { // only the writer decides
+		// Any table that two kinds of transactions share causes this conflict despite turns. Keeping the lock after each
+		// one would make all other writers wait, so only a long transaction, which might never commit, does that.
+		t.readSet.conflicting = o.blamed.label
+		t.noteLostID(o.blamed.table(), false)
+	}
 	return errUUIDOrder
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
@@ -172,6 +173,31 @@ func TestCopiedUUIDsOvertake(t *testing.T) {
 		if err := d.runAll(first, "insert into ledger values('earlier', 1)"); !errors.Is(err, txn.ErrConflict) {
 			t.Errorf("with the sources %v, the insert with the smaller key returns %v", pair, err)
 		}
+	}
+}
+
+// Keeping the lock after a conflict would make the writers of all tables wait. A short transaction is retried instead.
+func TestUUIDConflictKeepsNoLock(t *testing.T) {
+	const insert = addOne + " returning id"
+	for pause, keepsLock := range map[time.Duration]bool{0: false, txn.ShortestTurn: true} {
+		synctest.Test(t, func(t *testing.T) {
+			d := open(t, model.NewestVersion)
+			d.script(ledger)
+			takesTurns := func(x *txn.Transaction) {
+				txn.SetRequest(x, txn.Request{Label: txn.Label{Text: 1, Inserts: true, HasConflicted: true}})
+				time.Sleep(pause)
+			}
+			if d.interleave([]string{insert, unrelated}, 0, unrelated, txn.OrderIDs, takesTurns) {
+				t.Error("the overtaken transaction commits")
+			}
+			x := d.begin(true, model.SessionValues{})
+			defer x.Kill(errors.New("the test is over"))
+			txn.OrderIDs(x)
+			d.check(d.runAll(x, insert))
+			if x.KeepsLock() != keepsLock {
+				t.Errorf("after a transaction of %v, the retry keeps the lock: %t", pause, x.KeepsLock())
+			}
+		})
 	}
 }
 
