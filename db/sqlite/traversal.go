@@ -38,6 +38,12 @@ func (s *Stmt) Filled() []int32 { return s.opened(s.c.lib.Extended.Opcodes.OpenW
 // Searched is like Filled for those that it opens for reading, as for a subquery or a foreign key.
 func (s *Stmt) Searched() []int32 { return s.opened(s.c.lib.Extended.Opcodes.OpenRead) }
 
+// HasTriggers reports whether the statement may run a trigger or the action of a foreign key. With Options.Basic it
+// always may.
+func (s *Stmt) HasTriggers() bool {
+	return s.handle == 0 || s.c.basic || *s.c.lib.Programs.of(s.handle) != 0
+}
+
 // opened returns the root pages of the operations with an opcode, apart from the preamble.
 func (s *Stmt) opened(opcode uint8) (roots []int32) {
 	if s.handle == 0 || s.c.basic {

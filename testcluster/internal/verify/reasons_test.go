@@ -10,7 +10,7 @@ var reasons = []reason{
 	{"testcluster/history", "Transaction.Connection", "the writes of one connection must keep their order"},
 	{"db/dump", "Unmatched", "a node warns of an empty selection before it sends the dump"},
 	{"db/sqlite", "Reads Options.Reads", "only the binding sees a read that hangs"},
-	{"db/sqlite", "Conn.SetUUIDTime Conn.NextUUIDTime Stmt.Filled Stmt.Searched",
+	{"db/sqlite", "Conn.SetUUIDTime Conn.NextUUIDTime Stmt.Filled Stmt.Searched Stmt.HasTriggers",
 		"generated keys keep their order when a statement is repeated"},
 	{"db/sqlite", "PageLog PrivateOptions Conn.PageLog Conn.BeginPrivate Conn.IsPrivate Conn.TrackPages " +
 		"Conn.FetchedWritten Conn.FetchedAny Conn.CachedChanges Stmt.TrackOnlyLookups Conn.NoteReservedIDs " +

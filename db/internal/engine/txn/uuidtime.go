@@ -21,10 +21,11 @@ import (
 //
 // Stored values move behind the last commit, one statement after the other, as long as that changes no result. Once it
 // would, the client has seen one, and the transaction keeps all of them. Kept values are like reserved ids (see
-// idorder.go). Clients and statements can copy values, so each table that a transaction fills after its first value may
-// contain them. Two cases are conflicts:
+// idorder.go). Clients and statements can copy values, so each table that a transaction fills from its first value on
+// may contain them. Two cases are conflicts:
 //
-//   - Under OrderIDs, an entry that has generated a larger value fills such a table, and is committed first.
+//   - Under OrderIDs, such a table may have a kept value in its key, and an entry that has generated a larger value
+//     fills it and is committed first.
 //   - The transaction traverses such a table, and any later write to it is committed first.
 
 // uuidTick is at least the time, in nanoseconds, that uuid7() tells apart.
@@ -53,10 +54,14 @@ type uuidOrder struct {
 	areKept bool
 	// returning contains the writes that seem to have returned a new value.
 	returning []Label
-	// filled has the trees that may have received a value. Since the statement blamed, entries have filled those in
-	// changed, and may have stored a larger value in those in overtaken.
-	filled, traversed, changed, overtaken rootSet
-	blamed                                observed
+	// filled has the trees that may have received a value, and copied those that may have that of an earlier statement
+	// in their key.
+	filled, copied, traversed rootSet
+	// Since the statement blamed, entries have filled the trees in changed, and may have stored a larger value than a
+	// kept one in those in newer. isOvertaken reports that a write has generated that kept value for such a tree.
+	changed, newer rootSet
+	isOvertaken    bool
+	blamed         observed
 }
 
 // timeAt returns Step.UuidTime for a new statement.
@@ -95,20 +100,32 @@ func (t *Transaction) uuidTreesOfRead(w *writer.Writer) rootSet {
 	return rootSet{sqlite.AnyTree}
 }
 
-// uuidTreesOfWrite returns the trees in which a write may have stored new values.
-func (t *Transaction) uuidTreesOfWrite(w *writer.Writer, stmt *sqlite.Stmt) rootSet {
+// noteUUIDsOfWrite follows the first execution of a write, and sets its uuidTrees.
+func (t *Transaction) noteUUIDsOfWrite(w *writer.Writer, stmt *sqlite.Stmt, r *observed) error {
 	o, hasNew := &t.uuids, t.hasNewUUIDs(w)
 	if !hasNew && o.next == 0 {
 		return nil
 	}
 	roots := stmt.Filled()
-	if o.filled.add(roots...); !hasNew {
+	o.filled.add(roots...)
+	if hasNew {
+		r.uuidTrees = roots
+	}
+	if t.keepsLock {
 		return nil
 	}
-	if !t.keepsLock && stmt.ColumnCount() > 0 && showsUUID(t.scratch, w.Conn.NextUUIDTime()) {
+	if hasNew && stmt.ColumnCount() > 0 && showsUUID(t.scratch, w.Conn.NextUUIDTime()) {
 		o.returning = append(o.returning, t.request.Label)
 	}
-	return roots
+	if !t.order.followsCommits || o.next == 0 {
+		return nil
+	}
+	// A row with a new key of its own, as in an audit table, has earlier values only as references.
+	hasOwnKey, err := w.LeavesKeyToDefaults(stmt, r.step.GetStatement().Sql)
+	if !hasOwnKey {
+		o.copied.add(roots...)
+	}
+	return err
 }
 
 // showsUUID reports whether a packed row has the first four bytes of the values of a time, in a blob or a string. Only
@@ -130,13 +147,13 @@ func (o *uuidOrder) noteCommit(w *writer.Writer) {
 func (t *Transaction) checkUUIDOrder() error {
 	o := &t.uuids
 	isSeen := func(root int32) bool { return o.changed.has(root) && o.traversed.has(root) }
-	isOvertaken := t.order.followsCommits && o.filled.overlaps(o.overtaken)
+	isOvertaken := t.order.followsCommits && (o.isOvertaken || o.copied.overlaps(o.newer))
 	if !isOvertaken && !slices.ContainsFunc(o.filled, isSeen) {
 		return nil
 	}
 	if t.viewing.call == nil { // only the writer decides
-		// Any table that two kinds of transactions share causes this conflict despite turns. Keeping the lock after each
-		// one would make all other writers wait, so only a long transaction, which might never commit, does that.
+		// A table that two kinds of transactions share can cause this conflict despite turns. Keeping the lock after
+		// each one would make all other writers wait, so only a long transaction, which might never commit, does that.
 		t.readSet.conflicting = o.blamed.label
 		t.noteLostID(o.blamed.table(), false)
 	}
@@ -170,12 +187,14 @@ func (t *Transaction) placeUUIDs(w *writer.Writer, r observed, m *uuidMove) {
 // noteLaterWrites notes the entries that follow the kept values of a statement. It prefers to blame a statement that
 // was itself overtaken, because turns for that one prevent the next conflict.
 func (o *uuidOrder) noteLaterWrites(last *writer.LastWrites, r observed, at int64) {
-	overtaken := last.WithUUIDs.After(at)
-	if len(o.changed) == 0 || r.uuidTrees.overlaps(overtaken) {
+	newer := last.WithUUIDs.After(at)
+	isOvertaken := !r.isRead && r.uuidTrees.overlaps(newer)
+	if len(o.changed) == 0 || isOvertaken {
 		o.blamed = r
 	}
+	o.isOvertaken = o.isOvertaken || isOvertaken
 	o.changed.add(last.Any.After(at)...)
-	o.overtaken.add(overtaken...)
+	o.newer.add(newer...)
 }
 
 // takeBack follows a repetition that has not succeeded.

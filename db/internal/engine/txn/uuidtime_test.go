@@ -135,6 +135,10 @@ func TestOrderOfKeptKeys(t *testing.T) {
 		{unrelated + " returning id" + stores, "insert into other values(1)", true, true},
 		{returns, unrelated + "; insert into ledger select max(id), 1 from unrelated", true, false},
 		{returns, "update ledger set n = 5", true, true},
+		{unrelated + " returning id; insert into ledger(n) values('a reference')", addOne, true, true},
+		{unrelated + " returning id; insert into ledger(N, ID) values(uuid7(), 'the key')", addOne, true, false},
+		{unrelated + " returning id; update ledger set id = 'the key' where id = ''", addOne, true, false},
+		{unrelated + " returning id; insert into relay(n) values('the key')", addOne, true, false},
 		{"select uuid7()" + builds, addOne, false, false},
 		{"select uuid7()" + builds, unrelated, true, true},
 		{unrelated + " returning id" + builds, addOne, false, false},
@@ -145,6 +149,8 @@ func TestOrderOfKeptKeys(t *testing.T) {
 		for i, want := range []bool{c.commits, c.commitsInOrder} {
 			d := open(t, model.NewestVersion)
 			d.script(ledger + "; create table job(id integer primary key, n); insert into job(n) values(1), (2)")
+			d.script(`create table relay(id primary key default (uuid7()), n);
+				create trigger copy after insert on relay begin insert into ledger values(new.n, 1); end`)
 			options := []func(*txn.Transaction){txn.OrderIDs}[:i]
 			if got := d.interleave(strings.Split(c.text, ";"), 0, c.other, options...); got != want {
 				t.Errorf("%+v, outcome %d: got %t", c, i, got)
@@ -187,7 +193,7 @@ func TestUUIDConflictKeepsNoLock(t *testing.T) {
 				txn.SetRequest(x, txn.Request{Label: txn.Label{Text: 1, Inserts: true, HasConflicted: true}})
 				time.Sleep(pause)
 			}
-			if d.interleave([]string{insert, unrelated}, 0, unrelated, txn.OrderIDs, takesTurns) {
+			if d.interleave([]string{insert}, 0, addOne, txn.OrderIDs, takesTurns) {
 				t.Error("the overtaken transaction commits")
 			}
 			x := d.begin(true, model.SessionValues{})
