@@ -25,7 +25,9 @@ type selection struct {
 }
 
 // selectNames applies patterns to the tables and views. It returns the cause of ctx when ctx ends.
-func selectNames(ctx context.Context, conn *sqlite.Conn, tables map[string]listed, patterns []string) (selection, error) {
+func selectNames(
+	ctx context.Context, conn *sqlite.Conn, tables map[string]listed, patterns []string,
+) (selection, error) {
 	s := selection{names: make(map[string]bool)}
 	for _, pattern := range patterns {
 		isMatched := false

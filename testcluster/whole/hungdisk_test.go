@@ -116,7 +116,9 @@ func TestLongReadStaysAtHungLog(t *testing.T) {
 		c.Eventually("a long read", func() bool { return a.questions.Load() > 5 })
 		defer n.disk.hang()()
 		c.Leader().Exec("insert into t values(1)")
-		c.Eventually("the node to yield", func() bool { return strings.Contains(fmt.Sprint(n.readiness()), "its disk hangs") })
+		c.Eventually("the node to yield", func() bool {
+			return strings.Contains(fmt.Sprint(n.readiness()), "its disk hangs")
+		})
 		asked := a.questions.Load()
 		c.Eventually("further questions", func() bool { return a.questions.Load() > asked+3 })
 		if attempts.Load() != 1 {

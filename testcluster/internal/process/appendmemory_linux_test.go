@@ -87,7 +87,8 @@ func TestDrillTransactionsMemory(t *testing.T) {
 			values := series[p.Name+r.name]
 			early, late := middle(values[samples/4:samples/2]), middle(values[samples*3/4:])
 			if early == 0 || late > early+early/10+r.slack {
-				t.Errorf("%s has %d %s in the second quarter and %d in the last one: %v", p.Name, early, r.name, late, values)
+				t.Errorf("%s has %d %s in the second quarter and %d in the last one: %v",
+					p.Name, early, r.name, late, values)
 			}
 			line += fmt.Sprintf(" %s_%s=%d..%d", p.Name, r.name, early, late)
 		}

@@ -111,13 +111,11 @@ func (t *Transaction) noteUUIDsOfWrite(w *writer.Writer, stmt *sqlite.Stmt, r *o
 	if hasNew {
 		r.uuidTrees = roots
 	}
-	if t.keepsLock {
-		return nil
-	}
-	if hasNew && stmt.ColumnCount() > 0 && showsUUID(t.scratch, w.Conn.NextUUIDTime()) {
+	if hasNew && !t.keepsLock && stmt.ColumnCount() > 0 && showsUUID(t.scratch, w.Conn.NextUUIDTime()) {
 		o.returning = append(o.returning, t.request.Label)
 	}
-	if !t.order.followsCommits || o.next == 0 {
+	mayBeOvertaken := !t.keepsLock || o.newer.overlaps(roots)
+	if !t.order.followsCommits || o.next == 0 || !mayBeOvertaken {
 		return nil
 	}
 	// A row with a new key of its own, as in an audit table, has earlier values only as references.

@@ -135,6 +135,7 @@ func TestOrderOfKeptKeys(t *testing.T) {
 		{unrelated + " returning id" + stores, "insert into other values(1)", true, true},
 		{returns, unrelated + "; insert into ledger select max(id), 1 from unrelated", true, false},
 		{returns, "update ledger set n = 5", true, true},
+		{unrelated + " returning id; create table keeps_lock(a)" + stores, addOne, true, false},
 		{unrelated + " returning id; insert into ledger(n) values('a reference')", addOne, true, true},
 		{unrelated + " returning id; insert into ledger(N, ID) values(uuid7(), 'the key')", addOne, true, false},
 		{unrelated + " returning id; update ledger set id = 'the key' where id = ''", addOne, true, false},

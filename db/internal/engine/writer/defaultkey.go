@@ -8,8 +8,8 @@ import (
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
-// LeavesKeyToDefaults reports whether a statement is an INSERT with VALUES that names no column of the primary key. With
-// triggers the result is false, because those may choose keys. stmt is text after its compilation.
+// LeavesKeyToDefaults reports whether a statement is an INSERT with VALUES that names no column of the primary key.
+// With triggers the result is false, because those may choose keys. stmt is text after its compilation.
 func (w *Writer) LeavesKeyToDefaults(stmt *sqlite.Stmt, text string) (bool, error) {
 	in := sqltext.ParseInsert(text)
 	if in == nil || in.Columns == nil && !in.DefaultValues() || stmt.HasTriggers() || w.Conn.HasTemporary() {

@@ -142,8 +142,8 @@ func shouldYield(voters []DiskRow, isLong bool) bool {
 	return 2*able > len(voters)
 }
 
-// askDisks returns the state of each voter's disk, and tells the voters whether this node yields and whether a long read
-// computes. A node that yields also tells the learners, which may be waiting for a copy of its database.
+// askDisks returns the state of each voter's disk, and tells the voters whether this node yields and whether a long
+// read computes. A node that yields also tells the learners, which may be waiting for a copy of its database.
 func (cl *Cluster) askDisks(ctx context.Context, computes bool) []DiskRow {
 	ctx, cancel := context.WithTimeout(ctx, cl.AnswerTimeout(hangTime/2))
 	defer cancel()
