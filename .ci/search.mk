@@ -103,9 +103,9 @@ soak:
 	@$(TEST) -v -tags soak -timeout 90m -run 'TestDrill|TestTransfersUnderFire' $(PROCESS) -seed $(SEED)
 
 # Upgrade three nodes under load, forward and back, while random ones are killed; leave a mixed
-# cluster idle
+# cluster idle. The idle clusters only wait, so more of them run than there are processors.
 upgrade:
-	@$(TEST) -v -tags upgrade -timeout 20m -run '^TestUpgrade' $(PROCESS)
+	@$(TEST) -v -tags upgrade -parallel 8 -timeout 20m -run '^TestUpgrade' $(PROCESS)
 
 # Run the tests of the engine with the previous SQLite
 previous:
