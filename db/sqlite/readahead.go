@@ -1,6 +1,9 @@
 package sqlite
 
-import "unsafe"
+import (
+	"time"
+	"unsafe"
+)
 
 // The sizes of direct reads in bytes. Their offsets and addresses are multiples of minWindow.
 const minWindow, maxWindow = 4 << 10, 256 << 10
@@ -20,12 +23,21 @@ type readAhead struct {
 	recent, older, small window
 	// credit is the number of bytes that may be read.
 	credit int64
+	// largeReads and smallReads show what this volume charges for bytes, and what for requests.
+	largeReads, smallReads readTimes
 }
 
-// breakEven is the part of a large window that costs as much in single pages as the whole in one request. A cloud
-// volume transfers 4 to 30 pages in the time that it charges for a request. The part is more than a quarter, because
-// reading the file once for each of four trees takes longer than single pages do on a volume with little bandwidth.
-const breakEven = maxWindow * 5 / 16
+// readTimes sums the durations of some reads.
+type readTimes struct {
+	total time.Duration
+	count int
+}
+
+// mean returns 0 before the first read.
+func (t readTimes) mean() time.Duration { return t.total / time.Duration(max(t.count, 1)) }
+
+// minBreakEven is more than a quarter, so that a walk reads the file at most three times. Others need bandwidth too.
+const minBreakEven = maxWindow * 5 / 16
 
 // maxCredit is what a walk may waste when its tree becomes scattered.
 const maxCredit = 4 * maxWindow
@@ -34,8 +46,8 @@ const maxCredit = 4 * maxWindow
 type window struct {
 	start   int64
 	content []byte
-	// taken is the number of bytes that it has served since the last small read.
-	taken int
+	// taken is the number of bytes that it has served since the last small read. At breakEven, a large one is free.
+	taken, breakEven int
 }
 
 func newWindow(size int) window {
@@ -49,7 +61,19 @@ func (w *window) reaches(offset, margin int64) bool {
 }
 
 func newReadAhead(readAt func([]byte, int64) (int, error)) *readAhead {
-	return &readAhead{readAt, newWindow(maxWindow), newWindow(maxWindow), newWindow(minWindow), maxCredit}
+	return &readAhead{
+		readAt: readAt, credit: maxCredit,
+		recent: newWindow(maxWindow), older: newWindow(maxWindow), small: newWindow(minWindow),
+	}
+}
+
+// breakEven returns the part of a large window that takes as long in single pages as the whole in one request.
+func (r *readAhead) breakEven() int {
+	large, small := r.largeReads.mean(), r.smallReads.mean()
+	if small == 0 {
+		return minBreakEven
+	}
+	return max(minBreakEven, int(min(minWindow*large/small, maxWindow)))
 }
 
 // read fills a part of to with the bytes from an offset on. It returns 0 at the end of the file.
@@ -59,7 +83,7 @@ func (r *readAhead) read(to []byte, offset int64) (int, error) {
 		return 0, err
 	}
 	n := copy(to, w.content[offset-w.start:])
-	if w != &r.small && w.taken < breakEven && w.taken+n >= breakEven {
+	if w != &r.small && w.taken < w.breakEven && w.taken+n >= w.breakEven {
 		r.credit += maxWindow
 	}
 	w.taken += n
@@ -75,19 +99,20 @@ func (r *readAhead) windowAt(offset int64) (*window, error) {
 	}
 	if r.credit >= maxWindow && (r.recent.reaches(offset, maxWindow) || r.small.reaches(offset, maxWindow)) {
 		r.recent, r.older = r.older, r.recent
-		if r.load(&r.recent, offset) == nil { // a bad sector nearby may be unused
+		if r.load(&r.recent, offset, &r.largeReads) == nil { // a bad sector nearby may be unused
 			return &r.recent, nil
 		}
 	}
 	r.recent.taken, r.older.taken = 0, 0 // or many scattered trees would together pay for a window
-	return &r.small, r.load(&r.small, offset)
+	return &r.small, r.load(&r.small, offset, &r.smallReads)
 }
 
-// load moves a window to an offset.
-func (r *readAhead) load(w *window, offset int64) error {
-	size := int64(cap(w.content))
+// load moves a window to an offset, and adds the duration to times.
+func (r *readAhead) load(w *window, offset int64, times *readTimes) error {
+	size, begun := int64(cap(w.content)), time.Now()
 	w.start, r.credit = offset-offset%size, max(r.credit-size, 0)
 	n, err := r.readAt(w.content[:size], w.start)
-	w.content, w.taken = w.content[:n], 0
+	times.total, times.count = times.total+time.Since(begun), times.count+1
+	w.content, w.taken, w.breakEven = w.content[:n], 0, r.breakEven()
 	return err
 }

@@ -7,15 +7,24 @@ import (
 	"math/rand/v2"
 	"os"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
-// A pass over all tables reads a few of them in large parts, and the file about once if they are many.
-func TestReadAheadCost(t *testing.T) {
-	for _, test := range []struct{ tables, rowBytes, leastRead, mostPercent int }{
-		{1, 900, 100 << 10, 150},
-		{1, 20000, 40 << 10, 150},                          // the second pass of the check omits the overflow pages
-		{2, 900, 100 << 10, 250}, {3, 900, 100 << 10, 350}, // once for each table, which is cheaper than single pages
-		{4, 900, minWindow, 150}, {8, 900, minWindow, 150}, {30, 900, minWindow, 150}, {30, 20000, minWindow, 150},
+// A pass over all tables reads a few of them in large parts, and the file about once if they are many, or if
+// bandwidth is scarce. The volume serves 3,000 requests and some megabytes a second.
+func TestReadAheadCost(t *testing.T) { synctest.Test(t, testReadAheadCost) }
+
+func testReadAheadCost(t *testing.T) {
+	for _, test := range []struct{ megabytes, tables, rowBytes, leastRead, mostPercent int }{
+		{125, 1, 900, 100 << 10, 150},
+		{125, 1, 20000, 40 << 10, 150}, // the second pass of the check omits the overflow pages
+		{125, 2, 900, 100 << 10, 250},
+		{125, 3, 900, 100 << 10, 350}, // once for each table, which is cheaper than single pages
+		{125, 4, 900, minWindow, 150}, {125, 8, 900, minWindow, 150},
+		{125, 30, 900, minWindow, 150}, {125, 30, 20000, minWindow, 150},
+		{30, 2, 900, 100 << 10, 250}, {30, 3, 900, minWindow, 150},
+		{10, 1, 900, 100 << 10, 150}, {10, 2, 900, minWindow, 150},
 	} {
 		path := tempFile(t)
 		writer := mustOpen(t, path, WriterOptions(NewClock()))
@@ -45,6 +54,7 @@ func TestReadAheadCost(t *testing.T) {
 			requests, total := 0, 0
 			c.vfs.direct[0].ahead.readAt = func(b []byte, offset int64) (int, error) {
 				requests, total = requests+1, total+len(b)
+				time.Sleep(max(time.Second/3000, time.Duration(len(b)/test.megabytes)*time.Microsecond))
 				return copy(b, file[offset:]), nil
 			}
 			mustExec(t, c, walk)
