@@ -64,6 +64,7 @@ func (r *call) run(ctx context.Context) (*Results, error) {
 		r.conn.outcomePending = false
 		r.conn.database.endRequest()
 	}()
+	beganAt := r.conn.address
 	for {
 		frame, err := r.attempt(ctx)
 		// An idle session receives the news of its node only together with this answer.
@@ -78,6 +79,9 @@ func (r *call) run(ctx context.Context) (*Results, error) {
 		refused, _ := errors.AsType[*Error](err)
 		r.noteRefusal(refused)
 		if err := r.prepareRetry(ctx, err, refused); err != nil {
+			if deadline, has := ctx.Deadline(); has && !time.Now().Before(deadline) {
+				r.conn.connector.routes.missedDeadline(beganAt)
+			}
 			return nil, err
 		}
 	}

@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"testing/synctest"
@@ -218,4 +219,44 @@ func TestReturnToFirstAddress(t *testing.T) {
 			}
 		})
 	})
+}
+
+// TestReturnAfterMissedDeadline proves that a session stays away for minutes from a node whose pause has cost it an
+// error. A short deadline that is met does not delay the return.
+func TestReturnAfterMissedDeadline(t *testing.T) {
+	for pauses, trial := range map[bool]time.Duration{true: 5 * time.Minute, false: 5 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFake(3)
+			c, home := f.open(t, Config{Addresses: []string{"n3:1"}}), f.nodes[2]
+			use := func() error {
+				time.Sleep(100 * time.Millisecond)
+				ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+				defer cancel()
+				if err := c.ResetSession(ctx); err != nil {
+					return err
+				}
+				_, err := c.ExecContext(ctx, "select 1", nil)
+				return err
+			}
+			if pauses {
+				f.set(func() { home.serve = func(*fakeSession, *sqlpb.ClientFrame) {} })
+			} else {
+				home.kill()
+			}
+			if err := use(); errors.Is(err, context.DeadlineExceeded) != pauses {
+				t.Fatalf("the node pauses: %t, and the request returns %v", pauses, err)
+			}
+			run(t, c, "select 1")
+			f.set(func() { home.serve, home.down = nil, false })
+			begun := time.Now()
+			for c.Node() != home.id && time.Since(begun) < 2*trial {
+				if err := use(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if took := time.Since(begun); took < trial || took > trial+2*time.Second {
+				t.Errorf("it returns after %v, want about %v", took, trial)
+			}
+		})
+	}
 }

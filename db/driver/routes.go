@@ -157,6 +157,11 @@ func (r *routes) left(address string) {
 	r.lock().Left(address, time.Now())
 }
 
+func (r *routes) missedDeadline(address string) {
+	defer r.unlock()
+	r.lock().MissedDeadline(address)
+}
+
 func (r *routes) home(s balance.Session, chosen time.Time) string {
 	defer r.unlock()
 	return r.lock().Return(s, chosen, time.Now())

@@ -4,7 +4,7 @@ import "time"
 
 // Without Spread, sessions belong at the first seed that works: the user may have named it because it is near. They
 // return to it after a failure. Each further failure costs them a delay, so a node that fails again and again must be
-// ready for ever longer.
+// ready for ever longer. To sessions with short deadlines a failure costs errors, so those get the longest trial at once.
 const (
 	// firstTrial is the time for which a seed must be ready. It grows by trialFactor up to longestTrial, while
 	// each failure follows the last trial within trialMemory.
@@ -42,6 +42,14 @@ func (p *place) awaitsProof(now time.Time) bool {
 func (t *Table) Left(address string, now time.Time) {
 	if p := t.place(address); p != nil {
 		p.trial.begin(now)
+	}
+}
+
+// MissedDeadline records that a request which began at an address has ended by its deadline. That counts against the
+// address only if it has failed, because a statement can also be slow.
+func (t *Table) MissedDeadline(address string) {
+	if p := t.place(address); p != nil && p.avoided() {
+		p.trial.length = longestTrial
 	}
 }
 
