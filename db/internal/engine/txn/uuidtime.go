@@ -24,8 +24,8 @@ import (
 // idorder.go). Clients and statements can copy values, so each table that a transaction fills from its first value on
 // may contain them. Two cases are conflicts:
 //
-//   - Under OrderIDs, such a table may have a kept value in its key, and an entry that has generated a larger value
-//     fills it and is committed first.
+//   - Such a table may have a kept value in its key, and an entry that has generated a larger value fills it and is
+//     committed first. A client that polls by that key would miss the row.
 //   - The transaction traverses such a table, and any later write to it is committed first.
 
 // uuidTick is at least the time, in nanoseconds, that uuid7() tells apart.
@@ -115,7 +115,7 @@ func (t *Transaction) noteUUIDsOfWrite(w *writer.Writer, stmt *sqlite.Stmt, r *o
 		o.returning = append(o.returning, t.request.Label)
 	}
 	mayBeOvertaken := !t.keepsLock || o.newer.overlaps(roots)
-	if !t.order.followsCommits || o.next == 0 || !mayBeOvertaken {
+	if o.next == 0 || !mayBeOvertaken {
 		return nil
 	}
 	// A row with a new key of its own, as in an audit table, has earlier values only as references.
@@ -145,7 +145,7 @@ func (o *uuidOrder) noteCommit(w *writer.Writer) {
 func (t *Transaction) checkUUIDOrder() error {
 	o := &t.uuids
 	isSeen := func(root int32) bool { return o.changed.has(root) && o.traversed.has(root) }
-	isOvertaken := t.order.followsCommits && (o.isOvertaken || o.copied.overlaps(o.newer))
+	isOvertaken := o.isOvertaken || o.copied.overlaps(o.newer)
 	if !isOvertaken && !slices.ContainsFunc(o.filled, isSeen) {
 		return nil
 	}

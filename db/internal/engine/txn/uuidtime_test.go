@@ -96,7 +96,7 @@ func TestLedgerWithUUIDs(t *testing.T) {
 	}
 }
 
-// A consumer that polls by id gets each row whose key the producer has not seen.
+// A consumer that polls by id gets each row: a key moves behind the last commit, or its transaction has a conflict.
 func TestUUIDsFollowCommits(t *testing.T) {
 	const insert = "insert into ledger(n) values(1)"
 	for text, newest := range map[string]int64{
@@ -107,8 +107,9 @@ func TestUUIDsFollowCommits(t *testing.T) {
 	} {
 		d := open(t, model.NewestVersion)
 		d.script(ledger + "; create trigger late after insert on other when " + balance + " begin " + insert + "; end")
-		if !d.interleave(slices.Repeat([]string{text}, 2), 1, "insert into ledger(n) values(2)") {
-			t.Errorf("%s has a conflict", text)
+		commits := d.interleave(slices.Repeat([]string{text}, 2), 1, "insert into ledger(n) values(2)")
+		if commits != (newest == 1) {
+			t.Errorf("%s commits: %t", text, commits)
 		}
 		d.expectBalance(newest)
 	}
@@ -128,18 +129,18 @@ func TestOrderOfKeptKeys(t *testing.T) {
 		// commits is the outcome after BEGIN CONCURRENT, and commitsInOrder that under sql.transactions.
 		commits, commitsInOrder bool
 	}{
-		{returns, addOne, true, false},
+		{returns, addOne, false, false},
 		{returns, unrelated, true, true},
-		{"select uuid7()" + stores, addOne, true, false},
-		{unrelated + " returning id" + stores, addOne, true, false},
+		{"select uuid7()" + stores, addOne, false, false},
+		{unrelated + " returning id" + stores, addOne, false, false},
 		{unrelated + " returning id" + stores, "insert into other values(1)", true, true},
-		{returns, unrelated + "; insert into ledger select max(id), 1 from unrelated", true, false},
+		{returns, unrelated + "; insert into ledger select max(id), 1 from unrelated", false, false},
 		{returns, "update ledger set n = 5", true, true},
-		{unrelated + " returning id; create table keeps_lock(a)" + stores, addOne, true, false},
+		{unrelated + " returning id; create table keeps_lock(a)" + stores, addOne, false, false},
 		{unrelated + " returning id; insert into ledger(n) values('a reference')", addOne, true, true},
-		{unrelated + " returning id; insert into ledger(N, ID) values(uuid7(), 'the key')", addOne, true, false},
-		{unrelated + " returning id; update ledger set id = 'the key' where id = ''", addOne, true, false},
-		{unrelated + " returning id; insert into relay(n) values('the key')", addOne, true, false},
+		{unrelated + " returning id; insert into ledger(N, ID) values(uuid7(), 'the key')", addOne, false, false},
+		{unrelated + " returning id; update ledger set id = 'the key' where id = ''", addOne, false, false},
+		{unrelated + " returning id; insert into relay(n) values('the key')", addOne, false, false},
 		{"select uuid7()" + builds, addOne, false, false},
 		{"select uuid7()" + builds, unrelated, true, true},
 		{unrelated + " returning id" + builds, addOne, false, false},
