@@ -39,6 +39,9 @@ func (t readTimes) mean() time.Duration { return t.total / time.Duration(max(t.c
 // minBreakEven is more than a quarter, so that a walk reads the file at most three times. Others need bandwidth too.
 const minBreakEven = maxWindow * 5 / 16
 
+// minTimedReads is the number of small reads among which a short stall of the process hardly changes the mean.
+const minTimedReads = 256
+
 // maxCredit is what a walk may waste when its tree becomes scattered.
 const maxCredit = 4 * maxWindow
 
@@ -67,13 +70,14 @@ func newReadAhead(readAt func([]byte, int64) (int, error)) *readAhead {
 	}
 }
 
-// breakEven returns the part of a large window that takes as long in single pages as the whole in one request.
+// breakEven returns the part of a large window that takes a quarter longer in single pages than the whole does in one
+// request. The margin covers the errors of the measurement. Until there is one, only a fully used window is free.
 func (r *readAhead) breakEven() int {
-	large, small := r.largeReads.mean(), r.smallReads.mean()
-	if small == 0 {
-		return minBreakEven
+	if r.smallReads.count < minTimedReads {
+		return maxWindow
 	}
-	return max(minBreakEven, int(min(minWindow*large/small, maxWindow)))
+	part := minWindow * 5 / 4 * r.largeReads.mean() / max(r.smallReads.mean(), 1)
+	return int(min(max(part, minBreakEven), maxWindow))
 }
 
 // read fills a part of to with the bytes from an offset on. It returns 0 at the end of the file.
@@ -104,7 +108,11 @@ func (r *readAhead) windowAt(offset int64) (*window, error) {
 		}
 	}
 	r.recent.taken, r.older.taken = 0, 0 // or many scattered trees would together pay for a window
-	return &r.small, r.load(&r.small, offset, &r.smallReads)
+	err := r.load(&r.small, offset, &r.smallReads)
+	if r.smallReads.count == minTimedReads && r.breakEven() <= maxWindow/2 {
+		r.credit = maxCredit // a single window that the walk enters in its middle would not pay for the next
+	}
+	return &r.small, err
 }
 
 // load moves a window to an offset, and adds the duration to times.

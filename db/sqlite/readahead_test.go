@@ -23,7 +23,7 @@ func testReadAheadCost(t *testing.T) {
 		{125, 3, 900, 100 << 10, 350}, // once for each table, which is cheaper than single pages
 		{125, 4, 900, minWindow, 150}, {125, 8, 900, minWindow, 150},
 		{125, 30, 900, minWindow, 150}, {125, 30, 20000, minWindow, 150},
-		{30, 2, 900, 100 << 10, 250}, {30, 3, 900, minWindow, 150},
+		{40, 2, 900, 100 << 10, 250}, {30, 3, 900, minWindow, 150},
 		{10, 1, 900, 100 << 10, 150}, {10, 2, 900, minWindow, 150},
 	} {
 		path := tempFile(t)
@@ -51,14 +51,21 @@ func testReadAheadCost(t *testing.T) {
 			if err := c.BypassCache(); err != nil {
 				t.Fatal(err)
 			}
-			requests, total := 0, 0
+			requests, total, stall := 0, 0, 10*time.Millisecond
 			c.vfs.direct[0].ahead.readAt = func(b []byte, offset int64) (int, error) {
 				requests, total = requests+1, total+len(b)
+				if len(b) == minWindow { // the first one is no measure of the volume
+					time.Sleep(stall)
+					stall = 0
+				}
 				time.Sleep(max(time.Second/3000, time.Duration(len(b)/test.megabytes)*time.Microsecond))
 				return copy(b, file[offset:]), nil
 			}
 			mustExec(t, c, walk)
 			t.Logf("%+v, %.18s: %d %% of the file in %d reads", test, walk, 100*total/len(file), requests)
+			if test.tables > 1 {
+				requests -= minTimedReads
+			}
 			if total < len(file)*9/10 || total > passes*len(file)/100*test.mostPercent ||
 				total < requests*test.leastRead {
 				t.Fail()
