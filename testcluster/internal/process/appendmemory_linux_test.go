@@ -25,7 +25,8 @@ func TestDrillTransactionsMemory(t *testing.T) {
 		// A quarter of the commits fills the caches, of which the result chains hold the most entries.
 		commits = 4 * (64 << 10)
 	)
-	nodes := Trio(t, "--http", "127.0.0.1:0")
+	// The index of the log grows until the first compaction, which by default would come after half of the commits.
+	nodes := Trio(t, "--http", "127.0.0.1:0", "--log-keep-bytes", "1MiB")
 	token := nodes[0].NewUser("monitor", "admin")
 	// The values vary with the collector and the running requests, so that a tenth and slack more are no growth.
 	resources := []struct {
