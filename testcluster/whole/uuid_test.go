@@ -1,34 +1,57 @@
 package whole
 
 import (
-	"fmt"
+	"sync"
 	"testing"
 	"time"
 )
 
-// TestReturnedUUIDsFollowCommits proves that keys which BEGIN CONCURRENT returns increase with the commits, so that
-// polling misses none, and that turns end the conflicts that this causes.
-func TestReturnedUUIDsFollowCommits(t *testing.T) {
+// TestInsertsBesideReturnedUUID proves that an insert either waits for a transaction that has returned a smaller key,
+// or gives it a conflict, so that polling misses no row. It waits only if its own transaction returns a key too.
+func TestInsertsBesideReturnedUUID(t *testing.T) {
 	t.Parallel()
-	const insert, each, roundTrip = "insert into event default values returning id", 8, 20 * time.Millisecond
-	Start(t, Options{Nodes: 1, Configure: keepPower}, func(c *Cluster) {
-		admin, clients := c.Admin(), []*Client{c.Client(), c.Client(), c.Client(), c.Client()}
-		c.must(admin.Exec(`create table event(id primary key default (uuid7())) without rowid`))
-		c.Network.Place(0, roundTrip)
-		c.must(clients[0].Exec(concurrent))
-		c.must(clients[0].Exec(insert))
-		c.must(clients[1].Exec(insert))
-		if err := clients[0].Exec("commit"); !isConflict(err) {
-			c.Errorf("the commit of the smaller key returns %v", err)
-		}
-
-		begun := time.Now()
-		conflicts, all := c.countConflicts(clients, each, roundTrip/3, insert), each*len(clients)
-		if took := time.Since(begun); conflicts > 0 || took < time.Duration(all)*roundTrip {
-			c.Errorf("%d transactions take %v, and have %d conflicts", all, took, conflicts)
-		}
-		if got, err := admin.outcome("select count(*) from event"); got != fmt.Sprint(1+all) {
-			c.Errorf("the table has %s rows: %v", got, err)
-		}
-	})
+	const plain, pause = "insert into event default values", lease / 2
+	const returns = plain + " returning id"
+	tests := []struct {
+		// The second insert begins during the first one's transaction. With isSingle, it has none itself.
+		first, second            string
+		isSingle, waits, commits bool
+		after                    time.Duration
+	}{
+		{first: returns, second: returns, waits: true, commits: true},
+		{first: plain, second: returns, commits: true},
+		{first: plain, second: plain, isSingle: true, commits: true},
+		{first: returns, second: plain},
+		{first: returns, second: returns}, // the turns pause
+		{first: returns, second: returns, after: 5 * time.Second, waits: true, commits: true},
+		{first: returns, second: returns, isSingle: true},
+		{first: returns, second: returns},
+		{first: returns, second: plain, after: 5 * time.Second, isSingle: true},
+		{first: plain, second: returns, after: 5 * time.Second, commits: true},
+	}
+	for _, begin := range []string{"begin", concurrent} {
+		Start(t, Options{Nodes: 1, Configure: keepPower}, func(c *Cluster) {
+			c.setTransactions("always-concurrent")
+			first, second := c.Client(), c.Client()
+			c.must(first.Exec("create table event(id primary key default (uuid7()))"))
+			for i, want := range tests {
+				time.Sleep(want.after)
+				var group sync.WaitGroup
+				got := want
+				group.Go(func() { got.commits = c.insertSlowly(first, begin, pause, want.first) })
+				time.Sleep(pause / 10)
+				begun := time.Now()
+				if want.isSingle {
+					c.must(second.Exec(want.second))
+				} else if !c.insertSlowly(second, begin, 0, want.second) {
+					c.Errorf("%s, case %d: the second insert has a conflict", begin, i)
+				}
+				got.waits = time.Since(begun) > pause/2
+				group.Wait()
+				if got != want {
+					c.Errorf("%s, case %d: got %+v, want %+v", begin, i, got, want)
+				}
+			}
+		})
+	}
 }

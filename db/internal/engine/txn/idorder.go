@@ -57,10 +57,9 @@ func OrderIDs(t *Transaction) { t.order.followsCommits, t.order.begun = true, ti
 // covers reports whether OrderIDs applies to some ids.
 func (o *idOrder) covers(ids writer.NewIDs) bool { return o.followsCommits && ids.AreKeys }
 
-// HasReservedKeys reports whether a text has reserved ids or UUIDs to which OrderIDs applies.
+// HasReservedKeys reports whether a text has reserved ids to which OrderIDs applies.
 func HasReservedKeys(t *Transaction, l Label) bool {
-	return slices.Contains(t.uuids.returning, l) ||
-		slices.ContainsFunc(t.order.inserts, func(in reservedInsert) bool { return in.label == l && in.ids.AreKeys })
+	return slices.ContainsFunc(t.order.inserts, func(in reservedInsert) bool { return in.label == l && in.ids.AreKeys })
 }
 
 // add remembers an insert before its first execution.
@@ -95,7 +94,7 @@ func (t *Transaction) checkTraversal(stmt *sqlite.Stmt, writes bool) error {
 		}
 	}
 	t.uuids.traversed.add(roots...)
-	return t.checkUUIDOrder()
+	return t.uuids.check()
 }
 
 // checkLargestID precedes the repetition of a write. It returns errIDOrder if the write must have the largest id of

@@ -57,11 +57,10 @@ type uuidOrder struct {
 	// filled has the trees that may have received a value, and copied those that may have that of an earlier statement
 	// in their key.
 	filled, copied, traversed rootSet
-	// Since the statement blamed, entries have filled the trees in changed, and may have stored a larger value than a
+	// Since the first kept value, entries have filled the trees in changed, and may have stored a larger value than a
 	// kept one in those in newer. isOvertaken reports that a write has generated that kept value for such a tree.
 	changed, newer rootSet
 	isOvertaken    bool
-	blamed         observed
 }
 
 // timeAt returns Step.UuidTime for a new statement.
@@ -126,6 +125,9 @@ func (t *Transaction) noteUUIDsOfWrite(w *writer.Writer, stmt *sqlite.Stmt, r *o
 	return err
 }
 
+// HasReturnedUUIDs reports whether a text seems to have returned a new value of uuid7().
+func HasReturnedUUIDs(t *Transaction, l Label) bool { return slices.Contains(t.uuids.returning, l) }
+
 // showsUUID reports whether a packed row has the first four bytes of the values of a time, in a blob or a string. Only
 // the taking of turns depends on that.
 func showsUUID(row []byte, unixNano int64) bool {
@@ -141,21 +143,14 @@ func (o *uuidOrder) noteCommit(w *writer.Writer) {
 	}
 }
 
-// checkUUIDOrder returns errUUIDOrder if the transaction may depend on having the largest value, and no longer has.
-func (t *Transaction) checkUUIDOrder() error {
-	o := &t.uuids
+// check returns errUUIDOrder if the transaction may depend on having the largest value, and no longer has. It blames no
+// statement: the turns or the lock that follow a conflict over ids would delay writers whose values can still move.
+func (o *uuidOrder) check() error {
 	isSeen := func(root int32) bool { return o.changed.has(root) && o.traversed.has(root) }
-	isOvertaken := o.isOvertaken || o.copied.overlaps(o.newer)
-	if !isOvertaken && !slices.ContainsFunc(o.filled, isSeen) {
-		return nil
+	if o.isOvertaken || o.copied.overlaps(o.newer) || slices.ContainsFunc(o.filled, isSeen) {
+		return errUUIDOrder
 	}
-	if t.viewing.call == nil { // only the writer decides
-		// A table that two kinds of transactions share can cause this conflict despite turns. Keeping the lock after
-		// each one would make all other writers wait, so only a long transaction, which might never commit, does that.
-		t.readSet.conflicting = o.blamed.label
-		t.noteLostID(o.blamed.table(), false)
-	}
-	return errUUIDOrder
+	return nil
 }
 
 // uuidMove is the move of the values in one repetition.
@@ -182,15 +177,10 @@ func (t *Transaction) placeUUIDs(w *writer.Writer, r observed, m *uuidMove) {
 	}
 }
 
-// noteLaterWrites notes the entries that follow the kept values of a statement. It prefers to blame a statement that
-// was itself overtaken, because turns for that one prevent the next conflict.
+// noteLaterWrites notes the entries that follow the kept values of a statement.
 func (o *uuidOrder) noteLaterWrites(last *writer.LastWrites, r observed, at int64) {
 	newer := last.WithUUIDs.After(at)
-	isOvertaken := !r.isRead && r.uuidTrees.overlaps(newer)
-	if len(o.changed) == 0 || isOvertaken {
-		o.blamed = r
-	}
-	o.isOvertaken = o.isOvertaken || isOvertaken
+	o.isOvertaken = o.isOvertaken || !r.isRead && r.uuidTrees.overlaps(newer)
 	o.changed.add(last.Any.After(at)...)
 	o.newer.add(newer...)
 }

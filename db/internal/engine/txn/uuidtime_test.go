@@ -184,10 +184,10 @@ func TestCopiedUUIDsOvertake(t *testing.T) {
 	}
 }
 
-// Keeping the lock after a conflict would make the writers of all tables wait. A short transaction is retried instead.
+// Keeping the lock after a conflict would make the writers of all tables wait. The transaction is retried instead.
 func TestUUIDConflictKeepsNoLock(t *testing.T) {
 	const insert = addOne + " returning id"
-	for pause, keepsLock := range map[time.Duration]bool{0: false, txn.ShortestTurn: true} {
+	for _, pause := range []time.Duration{0, txn.ShortestTurn} {
 		synctest.Test(t, func(t *testing.T) {
 			d := open(t, model.NewestVersion)
 			d.script(ledger)
@@ -202,8 +202,8 @@ func TestUUIDConflictKeepsNoLock(t *testing.T) {
 			defer x.Kill(errors.New("the test is over"))
 			txn.OrderIDs(x)
 			d.check(d.runAll(x, insert))
-			if x.KeepsLock() != keepsLock {
-				t.Errorf("after a transaction of %v, the retry keeps the lock: %t", pause, x.KeepsLock())
+			if x.KeepsLock() {
+				t.Errorf("after a transaction of %v, the retry keeps the lock", pause)
 			}
 		})
 	}
@@ -234,7 +234,7 @@ func TestUnseenUUIDsTakeNoTurns(t *testing.T) {
 		}
 		statements := []string{"insert into ledger(n) values(7) returning " + column, "select count(*) from unrelated"}
 		commits := d.interleave(statements, 1, addOne+";"+unrelated, txn.OrderIDs, capture)
-		if takesTurns := txn.HasReservedKeys(x, label); commits || takesTurns != isSeen || txn.Conflicting(x) == label {
+		if takesTurns := txn.HasReturnedUUIDs(x, label); commits || takesTurns != isSeen || txn.Conflicting(x) == label {
 			t.Errorf("with %s, the insert takes turns: %t; the end is %v", column, takesTurns, x.Err())
 		}
 	}

@@ -1,6 +1,9 @@
 package rowlock
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // SQLite has no FOR UPDATE, so the leader infers the intent of a statement. If a transaction reads a column and later
 // writes it, or the other way round, the text of the earlier statement locks that column for both from then on.
@@ -22,9 +25,15 @@ type profile struct {
 	isKnown, hasConflicted bool
 	// hasRun reports that the insert was executed, and generatesKeys that SQLite has chosen a key for it.
 	hasRun, generatesKeys bool
+	// returnsUUIDs reports that the insert has returned a new value of uuid7(). overtakenAt is when an insert of
+	// another kind last passed it.
+	returnsUUIDs bool
+	overtakenAt  time.Time
 }
 
 func (p *profile) mayGenerateKeys() bool { return p.inserts && (p.generatesKeys || !p.hasRun) }
+
+func (p *profile) mayOrderKeys() bool { return p.mayGenerateKeys() || p.takesUUIDTurns() }
 
 // needs returns the mode that a statement requests, and the columns that its transaction will probably reuse. ok is
 // false if it requests nothing. ordersIDs is the field of the Owner.
@@ -32,8 +41,10 @@ func (p *profile) needs(ordersIDs bool) (own mode, intent columns, ok bool) {
 	switch {
 	case p.inserts && (p.hasConflicted || ordersIDs && p.mayGenerateKeys()):
 		return mode{allColumns, allColumns}, nil, true
+	case p.takesUUIDTurns():
+		return mode{nextUUID, allColumns}, nil, true
 	case p.inserts:
-		return mode{writes: allColumns}, nil, true
+		return mode{writes: nextID}, nil, true
 	case !p.isKnown && len(p.mode.writes) == 0:
 		return p.mode, p.mode.reads, true
 	case !p.isKnown:

@@ -161,7 +161,7 @@ func (m *Manager) checkLeases(o *Owner) time.Duration {
 // leaseOf returns how long r waits for an idle transaction. If both would generate the same key, one of them is
 // certain to fail after the wait.
 func (r *request) leaseOf(held *request) time.Duration {
-	if r.owner.OrdersIDs && held.owner.OrdersIDs && r.profile.mayGenerateKeys() && held.profile.mayGenerateKeys() {
+	if r.owner.OrdersIDs && held.owner.OrdersIDs && r.profile.mayOrderKeys() && held.profile.mayOrderKeys() {
 		return maxWait
 	}
 	return lease
