@@ -78,9 +78,9 @@ func (o *uuidOrder) advance(w *writer.Writer) {
 	}
 }
 
-// hasNewUUIDs follows the first execution of a statement, and reports whether it has generated values.
+// hasNewUUIDs follows a statement's first execution, and reports whether it has generated values that can be kept.
 func (t *Transaction) hasNewUUIDs(w *writer.Writer) bool {
-	if w.Conn.NextUUIDTime() == 0 {
+	if w.Conn.NextUUIDTime() == 0 || !w.Follows(model.KeptUUIDs) {
 		return false
 	}
 	if t.viewing.call == nil {

@@ -239,3 +239,19 @@ func TestUnseenUUIDsTakeNoTurns(t *testing.T) {
 		}
 	}
 }
+
+// In version 8, any write is a conflict for a returned value, so waiting for a turn would only delay the failure.
+func TestUUIDTurnsBeginWithVersion9(t *testing.T) {
+	for _, version := range []uint32{8, 9} {
+		d, label := open(t, version), txn.Label{Text: 1, Inserts: true}
+		d.script(ledger)
+		var x *txn.Transaction
+		commits := d.interleave([]string{addOne + " returning id"}, 0, unrelated, func(begun *txn.Transaction) {
+			x = begun
+			txn.SetRequest(x, txn.Request{Label: label})
+		})
+		if takesTurns := txn.HasReturnedUUIDs(x, label); takesTurns != (version == 9) || commits != takesTurns {
+			t.Errorf("in version %d, the insert takes turns: %t, and commits: %t", version, takesTurns, commits)
+		}
+	}
+}
