@@ -41,6 +41,9 @@ var harmlessUses = map[string]string{
 
 	"db/sqlite/layer.go: write uses time.Now":   "it paces the writes to a file",
 	"db/sqlite/layer.go: write uses time.Since": "it paces the writes to a file",
+
+	"db/sqlite/readahead.go: load uses time.Now":   "it sizes direct reads, which the writer never makes",
+	"db/sqlite/readahead.go: load uses time.Since": "it sizes direct reads, which the writer never makes",
 }
 
 // TestReplicatedPackages proves that the code which decides the results of entries uses no file, random number or clock
