@@ -24,8 +24,8 @@ import (
 // idorder.go). Clients and statements can copy values, so each table that a transaction fills from its first value on
 // may contain them. Two cases are conflicts:
 //
-//   - Such a table may have a kept value in its key, and an entry that has generated a larger value fills it and is
-//     committed first. A client that polls by that key would miss the row.
+//   - Such a table may have a kept value in its key, and an entry that inserts into it, or fills it and has generated
+//     a larger value, is committed first. A client that polls by that key would miss the row.
 //   - The transaction traverses such a table, and any later write to it is committed first.
 
 // uuidTick is at least the time, in nanoseconds, that uuid7() tells apart.

@@ -1,6 +1,9 @@
 package writer
 
-import "github.com/rsqld/rsqld/db/sqlite"
+import (
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/sqltext"
+)
 
 // TreeTimes has a time for each table and index, by its root page. That of sqlite.AnyTree applies to all.
 type TreeTimes map[int32]int64
@@ -22,8 +25,8 @@ func (t TreeTimes) After(unixNano int64) (roots []int32) {
 	return roots
 }
 
-// LastWrites tells when entries have last filled each tree: at all, and with new values of uuid7(). The times may be
-// too late, and no result of an entry depends on them.
+// LastWrites tells when entries have last filled each tree: at all, and perhaps with new values of uuid7(). The times
+// may be too late, and no result of an entry depends on them.
 type LastWrites struct{ Any, WithUUIDs TreeTimes }
 
 // WatchWrites returns the LastWrites. Few databases need them, so the recording begins at the first call.
@@ -38,6 +41,9 @@ func (w *Writer) WatchWrites() *LastWrites {
 func (w *Writer) noteWrite(stmt *sqlite.Stmt) {
 	roots, next := stmt.Filled(), w.Conn.NextUUIDTime()
 	w.lastWrites.Any.Raise(roots, max(w.State.Time, next))
+	if sqltext.ParseHead(stmt.SQL()).Inserts() { // its client may have fetched a value in an earlier request
+		next = max(w.State.Time, next)
+	}
 	if next != 0 {
 		w.lastWrites.WithUUIDs.Raise(roots, next)
 	}
