@@ -79,7 +79,7 @@ func (r *call) run(ctx context.Context) (*Results, error) {
 		refused, _ := errors.AsType[*Error](err)
 		r.noteRefusal(refused)
 		if err := r.prepareRetry(ctx, err, refused); err != nil {
-			if deadline, has := ctx.Deadline(); has && !time.Now().Before(deadline) {
+			if isPastDeadline(ctx) {
 				r.conn.connector.routes.missedDeadline(beganAt)
 			}
 			return nil, err

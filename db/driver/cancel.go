@@ -100,10 +100,15 @@ func (k *canceller) cause() error {
 // causeOf returns why ctx ended, or nil if it has not ended. A deadline that has passed counts even before ctx ends,
 // because the node may have enforced it.
 func causeOf(ctx context.Context) error {
-	if deadline, has := ctx.Deadline(); ctx.Err() == nil && has && !time.Now().Before(deadline) {
+	if ctx.Err() == nil && isPastDeadline(ctx) {
 		return context.DeadlineExceeded
 	}
 	return context.Cause(ctx)
+}
+
+func isPastDeadline(ctx context.Context) bool {
+	deadline, has := ctx.Deadline()
+	return has && !time.Now().Before(deadline)
 }
 
 // now cancels the request although its context has not ended.

@@ -3,8 +3,8 @@ package balance
 import "time"
 
 // Without Spread, sessions belong at the first seed that works: the user may have named it because it is near. They
-// return to it after a failure. Each further failure costs them a delay, so a node that fails again and again must be
-// ready for ever longer. A failure that has also made a request miss its deadline is followed by the longest trial.
+// return to it after a failure. Each further failure costs them a delay, so each one lengthens the time for which
+// the node must be ready. A failure that has also made a request miss its deadline leads to the longest trial.
 const (
 	// firstTrial is the time for which a seed must be ready. It grows by trialFactor up to longestTrial, while
 	// each failure follows the last trial within trialMemory.
