@@ -25,15 +25,13 @@ type profile struct {
 	isKnown, hasConflicted bool
 	// hasRun reports that the insert was executed, and generatesKeys that SQLite has chosen a key for it.
 	hasRun, generatesKeys bool
-	// returnsUUIDs reports that the insert has returned a new value of uuid7(). overtakenAt is when an insert of
-	// another kind last passed it.
+	// returnsUUIDs reports that the insert has returned a new value of uuid7(). overtakenAt is when another
+	// insert last passed it.
 	returnsUUIDs bool
 	overtakenAt  time.Time
 }
 
 func (p *profile) mayGenerateKeys() bool { return p.inserts && (p.generatesKeys || !p.hasRun) }
-
-func (p *profile) mayOrderKeys() bool { return p.mayGenerateKeys() || p.takesUUIDTurns() }
 
 // needs returns the mode that a statement requests, and the columns that its transaction will probably reuse. ok is
 // false if it requests nothing. ordersIDs is the field of the Owner.
