@@ -1,14 +1,10 @@
 package txn
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -52,8 +48,6 @@ type uuidOrder struct {
 	next int64
 	// areKept reports that the client has seen a value.
 	areKept bool
-	// returning contains the writes that seem to have returned a new value.
-	returning []Label
 	// filled has the trees that may have received a value, and copied those that may have that of an earlier statement
 	// in their key.
 	filled, copied, traversed rootSet
@@ -110,9 +104,6 @@ func (t *Transaction) noteUUIDsOfWrite(w *writer.Writer, stmt *sqlite.Stmt, r *o
 	if hasNew {
 		r.uuidTrees = roots
 	}
-	if hasNew && !t.keepsLock && stmt.ColumnCount() > 0 && showsUUID(t.scratch, w.Conn.NextUUIDTime()) {
-		o.returning = append(o.returning, t.request.Label)
-	}
 	mayBeOvertaken := !t.keepsLock || o.newer.overlaps(roots)
 	if o.next == 0 || !mayBeOvertaken {
 		return nil
@@ -123,16 +114,6 @@ func (t *Transaction) noteUUIDsOfWrite(w *writer.Writer, stmt *sqlite.Stmt, r *o
 		o.copied.add(roots...)
 	}
 	return err
-}
-
-// HasReturnedUUIDs reports whether a text seems to have returned a new value of uuid7().
-func HasReturnedUUIDs(t *Transaction, l Label) bool { return slices.Contains(t.uuids.returning, l) }
-
-// showsUUID reports whether a packed row has the first four bytes of the values of a time, in a blob or a string. Only
-// the taking of turns depends on that.
-func showsUUID(row []byte, unixNano int64) bool {
-	prefix := binary.BigEndian.AppendUint32(nil, uint32(time.Duration(unixNano).Milliseconds()>>16))
-	return bytes.Contains(row, prefix) || bytes.Contains(row, hex.AppendEncode(nil, prefix))
 }
 
 // noteCommit tells the writer about the values that the transaction may have copied. Its entry has those only as

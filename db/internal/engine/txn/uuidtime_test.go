@@ -225,9 +225,9 @@ func TestUUIDsOfManyTables(t *testing.T) {
 	}
 }
 
-// Values that the client has not seen make no inserts wait, neither by turns nor after a conflict with another cause.
-func TestUnseenUUIDsTakeNoTurns(t *testing.T) {
-	for column, isSeen := range map[string]bool{"n": false, "id": true, "uuid_blob(id)": true} {
+// An insert that is blamed for a conflict makes others wait from then on, so its values must not cause that.
+func TestUUIDsBlameNoInsert(t *testing.T) {
+	for _, column := range []string{"n", "id", "uuid_blob(id)"} {
 		d, label := open(t, model.NewestVersion), txn.Label{Text: 1, Inserts: true}
 		d.script(ledger)
 		var x *txn.Transaction
@@ -237,24 +237,19 @@ func TestUnseenUUIDsTakeNoTurns(t *testing.T) {
 		}
 		statements := []string{"insert into ledger(n) values(7) returning " + column, "select count(*) from unrelated"}
 		commits := d.interleave(statements, 1, addOne+";"+unrelated, txn.OrderIDs, capture)
-		if takesTurns := txn.HasReturnedUUIDs(x, label); commits || takesTurns != isSeen || txn.Conflicting(x) == label {
-			t.Errorf("with %s, the insert takes turns: %t; the end is %v", column, takesTurns, x.Err())
+		if isBlamed := txn.Conflicting(x) == label; commits || isBlamed {
+			t.Errorf("with %s, the insert is blamed: %t; the end is %v", column, isBlamed, x.Err())
 		}
 	}
 }
 
-// In version 8, any write is a conflict for a returned value, so waiting for a turn would only delay the failure.
-func TestUUIDTurnsBeginWithVersion9(t *testing.T) {
-	for _, version := range []uint32{8, 9} {
-		d, label := open(t, version), txn.Label{Text: 1, Inserts: true}
+// In version 8, a write to any table is a conflict for a returned value.
+func TestUUIDsAreKeptFromVersion9(t *testing.T) {
+	for version, want := range map[uint32]bool{8: false, 9: true} {
+		d := open(t, version)
 		d.script(ledger)
-		var x *txn.Transaction
-		commits := d.interleave([]string{addOne + " returning id"}, 0, unrelated, func(begun *txn.Transaction) {
-			x = begun
-			txn.SetRequest(x, txn.Request{Label: label})
-		})
-		if takesTurns := txn.HasReturnedUUIDs(x, label); takesTurns != (version == 9) || commits != takesTurns {
-			t.Errorf("in version %d, the insert takes turns: %t, and commits: %t", version, takesTurns, commits)
+		if commits := d.interleave([]string{addOne + " returning id"}, 0, unrelated); commits != want {
+			t.Errorf("in version %d, the insert commits: %t", version, commits)
 		}
 	}
 }

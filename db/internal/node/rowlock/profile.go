@@ -1,9 +1,6 @@
 package rowlock
 
-import (
-	"slices"
-	"time"
-)
+import "slices"
 
 // SQLite has no FOR UPDATE, so the leader infers the intent of a statement. If a transaction reads a column and later
 // writes it, or the other way round, the text of the earlier statement locks that column for both from then on.
@@ -25,10 +22,6 @@ type profile struct {
 	isKnown, hasConflicted bool
 	// hasRun reports that the insert was executed, and generatesKeys that SQLite has chosen a key for it.
 	hasRun, generatesKeys bool
-	// returnsUUIDs reports that the insert has returned a new value of uuid7(). overtakenAt is when another
-	// insert last passed it.
-	returnsUUIDs bool
-	overtakenAt  time.Time
 }
 
 func (p *profile) mayGenerateKeys() bool { return p.inserts && (p.generatesKeys || !p.hasRun) }
@@ -39,10 +32,8 @@ func (p *profile) needs(ordersIDs bool) (own mode, intent columns, ok bool) {
 	switch {
 	case p.inserts && (p.hasConflicted || ordersIDs && p.mayGenerateKeys()):
 		return mode{allColumns, allColumns}, nil, true
-	case p.takesUUIDTurns():
-		return mode{nextUUID, allColumns}, nil, true
 	case p.inserts:
-		return mode{writes: nextID}, nil, true
+		return mode{writes: allColumns}, nil, true
 	case !p.isKnown && len(p.mode.writes) == 0:
 		return p.mode, p.mode.reads, true
 	case !p.isKnown:

@@ -132,7 +132,7 @@ func (m *Manager) blocker(o *Owner) string {
 	return ""
 }
 
-// checkLeases removes the requests for which o has waited long enough. It returns the time until the next check.
+// checkLeases removes the requests of idle transactions for which o waits. It returns the time until the next check.
 func (m *Manager) checkLeases(o *Owner) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -142,14 +142,13 @@ func (m *Manager) checkLeases(o *Owner) time.Duration {
 	}
 	k, before := r.lock, len(r.lock.held)
 	k.held = slices.DeleteFunc(k.held, func(held *request) bool {
-		if !r.conflicts(held) {
+		since, isIdle := held.owner.IdleSince()
+		if !isIdle || !r.conflicts(held) {
 			return false
 		}
-		left := r.patience(held)
+		left := r.leaseOf(held) - time.Since(since)
 		if left > 0 {
 			next = min(next, left)
-		} else {
-			held.profile.overtakenAt = time.Now()
 		}
 		return left <= 0
 	})
@@ -157,18 +156,6 @@ func (m *Manager) checkLeases(o *Owner) time.Duration {
 		k.admit()
 	}
 	return next
-}
-
-// patience returns how long r still waits for a request, as far as that is known now.
-func (r *request) patience(held *request) time.Duration {
-	left := lease
-	if since, isIdle := held.owner.IdleSince(); isIdle {
-		left = r.leaseOf(held) - time.Since(since)
-	}
-	if slices.Equal(r.own.reads, nextUUID) && r.profile.inserts {
-		left = min(left, held.owner.restOfUUIDTurn())
-	}
-	return left
 }
 
 // leaseOf returns how long r waits for an idle transaction. If both would generate the same key, one of them is
