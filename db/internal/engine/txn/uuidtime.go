@@ -18,11 +18,11 @@ import (
 // Stored values move behind the last commit, one statement after the other, as long as that changes no result. Once it
 // would, the client has seen one, and the transaction keeps all of them. Kept values are like reserved ids (see
 // idorder.go). Clients and statements can copy values, so each table that a transaction fills from its first value on
-// may contain them. Two cases are conflicts:
+// may contain them. Likewise, any later write to such a table may store a larger value. If that write is committed
+// first, two cases are conflicts:
 //
-//   - Such a table may have a kept value in its key, and an entry that inserts into it, or fills it and has generated
-//     a larger value, is committed first. A client that polls by that key would miss the row.
-//   - The transaction traverses such a table, and any later write to it is committed first.
+//   - The table may have a kept value in its key. A client that polls by that key would miss the row.
+//   - The transaction traverses the table.
 
 // uuidTick is at least the time, in nanoseconds, that uuid7() tells apart.
 const uuidTick = 250
@@ -51,10 +51,10 @@ type uuidOrder struct {
 	// filled has the trees that may have received a value, and copied those that may have that of an earlier statement
 	// in their key.
 	filled, copied, traversed rootSet
-	// Since the first kept value, entries have filled the trees in changed, and may have stored a larger value than a
-	// kept one in those in newer. isOvertaken reports that a write has generated that kept value for such a tree.
-	changed, newer rootSet
-	isOvertaken    bool
+	// changed has the trees that entries have filled since the first kept value. isOvertaken reports that a write had
+	// generated a kept value for one of them.
+	changed     rootSet
+	isOvertaken bool
 }
 
 // timeAt returns Step.UuidTime for a new statement.
@@ -104,7 +104,7 @@ func (t *Transaction) noteUUIDsOfWrite(w *writer.Writer, stmt *sqlite.Stmt, r *o
 	if hasNew {
 		r.uuidTrees = roots
 	}
-	mayBeOvertaken := !t.keepsLock || o.newer.overlaps(roots)
+	mayBeOvertaken := !t.keepsLock || o.changed.overlaps(roots)
 	if o.next == 0 || !mayBeOvertaken {
 		return nil
 	}
@@ -120,7 +120,7 @@ func (t *Transaction) noteUUIDsOfWrite(w *writer.Writer, stmt *sqlite.Stmt, r *o
 // arguments.
 func (o *uuidOrder) noteCommit(w *writer.Writer) {
 	if o.next != 0 {
-		w.WatchWrites().WithUUIDs.Raise(o.filled, o.next)
+		w.WatchWrites().Raise(o.filled, o.next)
 	}
 }
 
@@ -128,7 +128,7 @@ func (o *uuidOrder) noteCommit(w *writer.Writer) {
 // statement: the turns or the lock that follow a conflict over ids would delay writers whose values can still move.
 func (o *uuidOrder) check() error {
 	isSeen := func(root int32) bool { return o.changed.has(root) && o.traversed.has(root) }
-	if o.isOvertaken || o.copied.overlaps(o.newer) || slices.ContainsFunc(o.filled, isSeen) {
+	if o.isOvertaken || o.copied.overlaps(o.changed) || slices.ContainsFunc(o.filled, isSeen) {
 		return errUUIDOrder
 	}
 	return nil
@@ -159,11 +159,10 @@ func (t *Transaction) placeUUIDs(w *writer.Writer, r observed, m *uuidMove) {
 }
 
 // noteLaterWrites notes the entries that follow the kept values of a statement.
-func (o *uuidOrder) noteLaterWrites(last *writer.LastWrites, r observed, at int64) {
-	newer := last.WithUUIDs.After(at)
-	o.isOvertaken = o.isOvertaken || !r.isRead && r.uuidTrees.overlaps(newer)
-	o.changed.add(last.Any.After(at)...)
-	o.newer.add(newer...)
+func (o *uuidOrder) noteLaterWrites(last writer.TreeTimes, r observed, at int64) {
+	changed := last.After(at)
+	o.isOvertaken = o.isOvertaken || !r.isRead && r.uuidTrees.overlaps(changed)
+	o.changed.add(changed...)
 }
 
 // takeBack follows a repetition that has not succeeded.

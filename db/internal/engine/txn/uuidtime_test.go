@@ -115,7 +115,7 @@ func TestUUIDsFollowCommits(t *testing.T) {
 	}
 }
 
-// A kept key is a conflict exactly if another writer changes an order on which the program may rely.
+// A kept key is a conflict if another writer may have changed an order on which the program may rely.
 func TestOrderOfKeptKeys(t *testing.T) {
 	const (
 		returns = "insert into ledger(n) values(1) returning id"
@@ -135,7 +135,7 @@ func TestOrderOfKeptKeys(t *testing.T) {
 		{unrelated + " returning id" + stores, addOne, false, false},
 		{unrelated + " returning id" + stores, "insert into other values(1)", true, true},
 		{returns, unrelated + "; insert into ledger select max(id), 1 from unrelated", false, false},
-		{returns, "update ledger set n = 5", true, true},
+		{returns, "update ledger set id = 'from an earlier request'", false, false},
 		{returns, "insert into ledger values('from an earlier request', 1)", false, false},
 		{returns, "with k(id) as (values('fetched')) replace into ledger select id, 1 from k", false, false},
 		{"select uuid7()" + stores, "insert into ledger values('from an earlier request', 1)", false, false},

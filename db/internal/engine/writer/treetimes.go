@@ -1,9 +1,6 @@
 package writer
 
-import (
-	"github.com/rsqld/rsqld/db/sqlite"
-	"github.com/rsqld/rsqld/db/sqltext"
-)
+import "github.com/rsqld/rsqld/db/sqlite"
 
 // TreeTimes has a time for each table and index, by its root page. That of sqlite.AnyTree applies to all.
 type TreeTimes map[int32]int64
@@ -25,26 +22,16 @@ func (t TreeTimes) After(unixNano int64) (roots []int32) {
 	return roots
 }
 
-// LastWrites tells when entries have last filled each tree: at all, and perhaps with new values of uuid7(). The times
-// may be too late, and no result of an entry depends on them.
-type LastWrites struct{ Any, WithUUIDs TreeTimes }
-
-// WatchWrites returns the LastWrites. Few databases need them, so the recording begins at the first call.
-func (w *Writer) WatchWrites() *LastWrites {
+// WatchWrites returns when entries have last filled each tree. The times may be too late, and no result of an entry
+// depends on them. Few databases need them, so the recording begins at the first call.
+func (w *Writer) WatchWrites() TreeTimes {
 	if w.lastWrites == nil {
-		w.lastWrites = &LastWrites{TreeTimes{sqlite.AnyTree: w.State.Time}, TreeTimes{sqlite.AnyTree: w.State.Time}}
+		w.lastWrites = TreeTimes{sqlite.AnyTree: w.State.Time}
 	}
 	return w.lastWrites
 }
 
-// noteWrite follows each statement of an entry after WatchWrites.
+// noteWrite follows each statement of an entry after WatchWrites. Its values of uuid7() can run ahead of the clock.
 func (w *Writer) noteWrite(stmt *sqlite.Stmt) {
-	roots, next := stmt.Filled(), w.Conn.NextUUIDTime()
-	w.lastWrites.Any.Raise(roots, max(w.State.Time, next))
-	if sqltext.ParseHead(stmt.SQL()).Inserts() { // its client may have fetched a value in an earlier request
-		next = max(w.State.Time, next)
-	}
-	if next != 0 {
-		w.lastWrites.WithUUIDs.Raise(roots, next)
-	}
+	w.lastWrites.Raise(stmt.Filled(), max(w.State.Time, w.Conn.NextUUIDTime()))
 }
