@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// TestInsertsBesideReturnedUUID proves that an insert never waits for a transaction that has returned a smaller key, but
-// gives it a conflict, so that polling misses no row.
+// TestInsertsBesideReturnedUUID proves that a returned key makes no other insert wait. Its transaction has a conflict
+// instead, so that polling misses no row.
 func TestInsertsBesideReturnedUUID(t *testing.T) {
 	t.Parallel()
 	const plain, pause = "insert into event default values", lease / 2
 	const returns = plain + " returning id"
 	tests := []struct {
 		// The second insert begins during the first one's transaction. With isSingle, it has none itself.
-		first, second            string
-		isSingle, waits, commits bool
+		first, second     string
+		isSingle, commits bool
 	}{
 		{first: returns, second: returns},
 		{first: plain, second: returns, commits: true},
@@ -41,7 +41,9 @@ func TestInsertsBesideReturnedUUID(t *testing.T) {
 				} else if !c.insertSlowly(second, begin, 0, want.second) {
 					c.Errorf("%s, case %d: the second insert has a conflict", begin, i)
 				}
-				got.waits = time.Since(begun) > pause/2
+				if waited := time.Since(begun); waited > pause/2 {
+					c.Errorf("%s, case %d: the second insert has waited for %v", begin, i, waited)
+				}
 				group.Wait()
 				if got != want {
 					c.Errorf("%s, case %d: got %+v, want %+v", begin, i, got, want)

@@ -117,7 +117,7 @@ func (t *Transaction) noteUUIDsOfWrite(w *writer.Writer, stmt *sqlite.Stmt, r *o
 }
 
 // noteCommit tells the writer about the values that the transaction may have copied. Its entry has those only as
-// arguments.
+// arguments, and they can be ahead of its time.
 func (o *uuidOrder) noteCommit(w *writer.Writer) {
 	if o.next != 0 {
 		w.WatchWrites().Raise(o.filled, o.next)

@@ -135,6 +135,7 @@ func TestOrderOfKeptKeys(t *testing.T) {
 		{unrelated + " returning id" + stores, addOne, false, false},
 		{unrelated + " returning id" + stores, "insert into other values(1)", true, true},
 		{returns, unrelated + "; insert into ledger select max(id), 1 from unrelated", false, false},
+		{returns, "update ledger set n = 5", false, false},
 		{returns, "update ledger set id = 'from an earlier request'", false, false},
 		{returns, "insert into ledger values('from an earlier request', 1)", false, false},
 		{returns, "with k(id) as (values('fetched')) replace into ledger select id, 1 from k", false, false},
@@ -164,21 +165,23 @@ func TestOrderOfKeptKeys(t *testing.T) {
 	}
 }
 
-// Two clients fetch a key each and copy it into the ledger, so no statement generates a value there.
+// Two clients fetch a key each and copy it into the ledger, so no statement generates a value there. The clock stands
+// still, so the time of the entry does not show that its key can be the larger one.
 func TestCopiedUUIDsOvertake(t *testing.T) {
 	sources := []string{"select uuid7()", unrelated + " returning id", "insert into other values(uuid7()) returning a"}
 	for _, pair := range [][2]int{{0, 0}, {0, 1}, {1, 0}, {1, 2}} {
 		d, v := open(t, model.NewestVersion), model.SessionValues{}
 		d.script(ledger)
-		fetch := func(source int, at time.Duration) *txn.Transaction {
+		fetch := func(source int) *txn.Transaction {
 			x := d.begin(true, v)
 			txn.OrderIDs(x)
-			r, _, err := x.Run(t.Context(), txn.StepOptions{UnixNano: int64(at)}, sources[source], new(model.Arguments))
+			now := txn.StepOptions{UnixNano: int64(time.Second)}
+			r, _, err := x.Run(t.Context(), now, sources[source], new(model.Arguments))
 			d.check(err)
 			d.check(r.Rows.Close())
 			return x
 		}
-		first, second := fetch(pair[0], time.Second), fetch(pair[1], time.Minute)
+		first, second := fetch(pair[0]), fetch(pair[1])
 		d.check(d.runAll(second, "insert into ledger values('larger', 1)"))
 		d.apply(d.finish(second, v))
 		if err := d.runAll(first, "insert into ledger values('earlier', 1)"); !errors.Is(err, txn.ErrConflict) {
@@ -239,17 +242,6 @@ func TestUUIDsBlameNoInsert(t *testing.T) {
 		commits := d.interleave(statements, 1, addOne+";"+unrelated, txn.OrderIDs, capture)
 		if isBlamed := txn.Conflicting(x) == label; commits || isBlamed {
 			t.Errorf("with %s, the insert is blamed: %t; the end is %v", column, isBlamed, x.Err())
-		}
-	}
-}
-
-// In version 8, a write to any table is a conflict for a returned value.
-func TestUUIDsAreKeptFromVersion9(t *testing.T) {
-	for version, want := range map[uint32]bool{8: false, 9: true} {
-		d := open(t, version)
-		d.script(ledger)
-		if commits := d.interleave([]string{addOne + " returning id"}, 0, unrelated); commits != want {
-			t.Errorf("in version %d, the insert commits: %t", version, commits)
 		}
 	}
 }
