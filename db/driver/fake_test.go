@@ -256,7 +256,7 @@ func (s *fakeSession) hello(h *sqlpb.Hello) {
 	f.mu.Lock()
 	n.hellos = append(n.hellos, h)
 	silent, leader, refusal, epoch := n.silent, f.leader, n.refusal, n.epoch
-	members := f.members()
+	members, number := f.members(), len(n.hellos)
 	var database string
 	if h.Database != "" && !n.old {
 		if database, s.shop = h.Database, f.shop; s.shop == 0 || h.DatabaseId != nil && *h.DatabaseId != s.shop {
@@ -272,7 +272,7 @@ func (s *fakeSession) hello(h *sqlpb.Hello) {
 		return
 	}
 	if s.id = h.Session; len(s.id) == 0 {
-		s.id = fmt.Appendf(nil, "%-16s", fmt.Sprintf("session %s/%d", n.name, len(n.hellos)))
+		s.id = fmt.Appendf(nil, "%-16s", fmt.Sprintf("session %s/%d", n.name, number))
 	}
 	s.send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Welcome{Welcome: &sqlpb.Welcome{
 		Version: 1, Node: n.id, Session: s.id, Leader: leader, Members: members, Product: "rsqld test", Epoch: epoch,
