@@ -60,6 +60,10 @@ var All = []Release{
 		Commit: "1805c4229c7ed0d626b90e18146417d1539f2113", Version: "0.7.0", Execution: 8,
 		Databases: true, ArchiveKey: true, Outages: true, BackupAll: true, Logins: true, Journals: true,
 	},
+	{
+		Commit: "c27b45cfb273a39e39e073a3e9ab363431f38c59", Version: "0.8.0", Execution: 9,
+		Databases: true, ArchiveKey: true, Outages: true, BackupAll: true, Logins: true, Journals: true,
+	},
 }
 
 // Newest returns the last release.
