@@ -30,7 +30,14 @@ func execution(version uint32) *sqlpb.Execution {
 	return model.Version{Number: version, Library: sqlite.Newest}.Execution()
 }
 
+// open returns a database with the tables t, child and other.
 func open(t *testing.T, version uint32) *database {
+	d := openEmpty(t, version)
+	d.script("create table t(a primary key); create table child(a references t); create table other(a)")
+	return d
+}
+
+func openEmpty(t *testing.T, version uint32) *database {
 	e, err := engine.Open(engine.Config{Dir: filepath.Join(t.TempDir(), "db"), Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
@@ -44,7 +51,6 @@ func open(t *testing.T, version uint32) *database {
 		Authority: &commandpb.Authority{Number: 1, Certificate: []byte("authority")},
 		Execution: execution(version),
 	}}})
-	d.script("create table t(a primary key); create table child(a references t); create table other(a)")
 	return d
 }
 

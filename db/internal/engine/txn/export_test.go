@@ -1,0 +1,16 @@
+package txn
+
+// AtExecution makes the goroutine of a call run f at each execution of a statement, also in a replay.
+func (m *Manager) AtExecution(f func()) { m.atExecution = f }
+
+// Preempt interrupts the running call on the writer, as an applier does that has waited too long.
+func (t *Transaction) Preempt() { t.interruptStatement(errPreempted) }
+
+// BeginKill does the part of Kill that does not wait for the running call.
+func (t *Transaction) BeginKill(why error) {
+	t.markEnded(why)
+	t.leaveView()
+}
+
+// ReservedTables returns the number of tables in which ids are reserved for the current schema.
+func (h *Hold) ReservedTables() int { return len(h.m.reservedIDs.tables(h.origin())) }
