@@ -185,7 +185,7 @@ func (s *search) act(i int) {
 	case x == nil:
 		s.note("%d: begin concurrent", i)
 		s.sessions[i] = s.log.beginConcurrent(s.leader)
-		txn.SetRequest(s.sessions[i].Transaction, txn.Request{Provisional: i > 0})
+		s.sessions[i].SetRequest(txn.Request{Provisional: i > 0})
 	case n > 1:
 		text := s.statement()
 		if s.IntN(12) == 0 {

@@ -116,7 +116,7 @@ func (s *pagedSearch) advance(x *interactive) (err error) {
 	case n < 38:
 		err = validateInterrupted(x)
 	default:
-		if err = txn.Validate(s.t.Context(), x.Transaction); err == nil && x.Writes() {
+		if err = x.Validate(s.t.Context()); err == nil && x.Writes() {
 			x.queue()
 		}
 		x.Kill(context.Canceled)
@@ -135,7 +135,7 @@ func validateInterrupted(x *interactive) error {
 		inserted(u)
 		cancel()
 	}
-	if err := txn.Validate(ctx, x.Transaction); !errors.Is(err, context.Canceled) {
+	if err := x.Validate(ctx); !errors.Is(err, context.Canceled) {
 		return err
 	}
 	return nil
@@ -158,8 +158,8 @@ func TestSkippedReads(t *testing.T) {
 		if x == nil || x.Err() != nil {
 			x = s.l.beginConcurrent(s.e)
 			s.open[i%len(s.open)] = x
-			txn.CountIn(x.Transaction, &s.counts)
-			txn.SetRequest(x.Transaction, txn.Request{Provisional: s.IntN(2) == 0})
+			x.CountIn(&s.counts)
+			x.SetRequest(txn.Request{Provisional: s.IntN(2) == 0})
 		}
 		if err := s.advance(x); errors.Is(err, txn.ErrConflict) {
 			s.conflicts++
@@ -185,7 +185,7 @@ func TestReadsRunOnce(t *testing.T) {
 		for _, reads := range []uint64{5, 25, 100} {
 			var counts usage.Executions
 			x := l.beginConcurrent(e)
-			txn.CountIn(x.Transaction, &counts)
+			x.CountIn(&counts)
 			x.must(first)
 			for i := range reads {
 				l.expect(e, l.script("update t set k = k + 1 where id = 3000"))

@@ -35,7 +35,7 @@ end`
 
 const noViews = math.MaxInt
 
-// openShop returns an engine whose transactions take a view after so many repetitions.
+// openShop returns an engine whose transactions take a view after so many replayed statements.
 func openShop(t *testing.T, config Config, viewAfter int) (*Engine, *log) {
 	e, l := openEngine(t, config), newLog(t)
 	l.bootstrap(nil)
@@ -81,8 +81,8 @@ func TestInterleavedWritesRunFewTimes(t *testing.T) {
 			open := []*interactive{l.beginConcurrent(e), l.beginConcurrent(e)}
 			for i := range 2 * statements {
 				x := open[i%2]
-				txn.CountIn(x.Transaction, &counts)
-				txn.SetRequest(x.Transaction, txn.Request{Provisional: provisional, IsUnlocked: i >= 20})
+				x.CountIn(&counts)
+				x.SetRequest(txn.Request{Provisional: provisional, IsUnlocked: i >= 20})
 				x.must(fmt.Sprintf(texts[i/2%3], 1+i))
 			}
 			open[0].queue()
@@ -151,7 +151,7 @@ func TestViewsSeeOtherWriters(t *testing.T) {
 				l.apply(e)
 			}
 			got, err := x.try(numbered(c.then, i))
-			list = append(list, fmt.Sprint(c, i%8, ": ", got, err, txn.Validate(t.Context(), x.Transaction)))
+			list = append(list, fmt.Sprint(c, i%8, ": ", got, err, x.Validate(t.Context())))
 			x.Kill(context.Canceled)
 			bystander.Kill(context.Canceled)
 			l.apply(e)
@@ -174,7 +174,7 @@ func TestInsertsStayOnViews(t *testing.T) {
 	e, l := openShop(t, Config{}, 0)
 	x, _ := l.beginOnView(e), l.beginConcurrent(e)
 	for i := range 10 {
-		txn.SetRequest(x.Transaction, txn.Request{IsUnlocked: true})
+		x.SetRequest(txn.Request{IsUnlocked: true})
 		if got := x.must("insert into event(v) values(1) returning id"); got != fmt.Sprint(2*i+1) {
 			t.Fatalf("insert %d has the id %s", i, got)
 		}
@@ -194,7 +194,7 @@ func TestViewsKeepLargeTransactionsSafe(t *testing.T) {
 	safeFrom := func(viewAfter int, text string, provisional bool) (n int) {
 		e, l := openShop(t, Config{}, viewAfter)
 		x := l.beginConcurrent(e)
-		txn.SetRequest(x.Transaction, txn.Request{Provisional: provisional})
+		x.SetRequest(txn.Request{Provisional: provisional})
 		for ; !x.KeepsLock(); n++ {
 			l.must(e, "insert into t values(1)")
 			x.must(numbered(text, n+1))
@@ -222,7 +222,7 @@ func TestViewsWaitForOtherWriters(t *testing.T) {
 	} {
 		x := l.beginOnView(e)
 		other()
-		txn.SetRequest(x.Transaction, txn.Request{IsUnlocked: true})
+		x.SetRequest(txn.Request{IsUnlocked: true})
 		if _, err := x.try("insert into sale(item) values(1)"); !errors.Is(err, txn.ErrNeedsLock) {
 			t.Errorf("beside %s: %v", name, err)
 		}
@@ -235,7 +235,7 @@ func TestViewsOpenWithoutLock(t *testing.T) {
 	t.Parallel()
 	e, l := openShop(t, Config{}, 0)
 	x := l.beginConcurrent(e)
-	txn.SetRequest(x.Transaction, txn.Request{IsUnlocked: true})
+	x.SetRequest(txn.Request{IsUnlocked: true})
 	_, err := x.try("select 1")
 	x.must("select 1")
 	if !errors.Is(err, txn.ErrNeedsLock) || e.txns.Views().Len() != 0 {
@@ -346,7 +346,7 @@ func TestViewsWriteToNoFile(t *testing.T) {
 		}
 		return 0
 	})
-	txn.SetRequest(x.Transaction, txn.Request{IsUnlocked: true})
+	x.SetRequest(txn.Request{IsUnlocked: true})
 	for range 12 {
 		x.must("insert into t values(randomblob(100000))")
 	}
@@ -409,7 +409,7 @@ func TestViewsStallNoApplier(t *testing.T) {
 	commitOnce(x)
 
 	x = l.beginOnView(e)
-	txn.SetRequest(x.Transaction, txn.Request{IsUnlocked: true})
+	x.SetRequest(txn.Request{IsUnlocked: true})
 	_, err := x.try("with recursive n(i) as (select 1 union all select i + 1 from n) select count(*) from n")
 	if !errors.Is(err, txn.ErrNeedsLock) || x.WantsView("select 1") {
 		t.Errorf("an endless query on a view: %v", err)
@@ -472,7 +472,7 @@ func TestMissKeepsSessionValues(t *testing.T) {
 	t.Parallel()
 	e, l := openShop(t, Config{}, 0)
 	x := l.beginConcurrent(e)
-	txn.SetRequest(x.Transaction, txn.Request{Provisional: true})
+	x.SetRequest(txn.Request{Provisional: true})
 	if _, err := x.try("insert into sale(item) values(-1)"); model.SQLiteCode(err) != sqlite.CodeConstraint {
 		t.Errorf("a row without its parent: %v", err)
 	}

@@ -3,13 +3,13 @@ package usage
 import "sync/atomic"
 
 // Executions counts the statements of interactive transactions, which the leader executes several times.
-type Executions struct{ Reads, Writes Repetitions }
+type Executions struct{ Reads, Writes StatementCounts }
 
-// Repetitions counts the statements that clients have sent, and all their executions.
-type Repetitions struct{ Sent, Executed atomic.Uint64 }
+// StatementCounts counts the statements that clients have sent, and all their executions.
+type StatementCounts struct{ Sent, Executed atomic.Uint64 }
 
 // Of returns the counts of reads or of writes.
-func (e *Executions) Of(isRead bool) *Repetitions {
+func (e *Executions) Of(isRead bool) *StatementCounts {
 	if isRead {
 		return &e.Reads
 	}

@@ -78,9 +78,9 @@ func (l *leader) begin(k kind) *client {
 	} else {
 		c.Transaction = l.BeginConcurrent(session, first)
 	}
-	txn.CountIn(c.Transaction, &c.counts)
+	c.CountIn(&c.counts)
 	if k == bySetting {
-		txn.OrderIDs(c.Transaction)
+		c.OrderIDs()
 	}
 	l.clients = slices.DeleteFunc(l.clients, func(c *client) bool { return c.Err() != nil })
 	l.clients = append(l.clients, c)
@@ -124,7 +124,7 @@ func (c *client) run(sql string, r request) string {
 	label := txn.Label{Text: uint64(len(l.texts)), Inserts: strings.HasPrefix(sql, "insert"), HasConflicted: r.takesTurns}
 	mustWait := l.holder() != nil && l.holder() != c
 	isUnlocked := c.WantsView(sql)
-	txn.SetRequest(c.Transaction, txn.Request{Label: label, Provisional: !r.isFinal, IsUnlocked: isUnlocked})
+	c.SetRequest(txn.Request{Label: label, Provisional: !r.isFinal, IsUnlocked: isUnlocked})
 	var result txn.StepResult
 	err := txn.ErrNeedsLock
 	c.call(r, func(ctx context.Context) {
@@ -170,7 +170,7 @@ func (c *client) disclose(result txn.StepResult, err error, r request) {
 	if isProvisional && !c.KeepsLock() {
 		return
 	}
-	if !txn.IsValidated(c.Transaction) {
+	if !c.IsValidated() {
 		c.l.report("validation", fmt.Sprintf("the last result of %v is final, but not validated", c.history))
 	}
 	if c.IsCommitted() {
@@ -208,8 +208,8 @@ func (c *client) commit(r request) string {
 func (c *client) rollback(r request) string {
 	var err error
 	c.call(r, func(ctx context.Context) {
-		if !txn.IsValidated(c.Transaction) {
-			err = txn.Validate(ctx, c.Transaction)
+		if !c.IsValidated() {
+			err = c.Validate(ctx)
 		}
 	})
 	c.checkProgress()
@@ -228,7 +228,7 @@ func (c *client) rollback(r request) string {
 // another such result, and so might never commit.
 func (c *client) checkProgress() {
 	isUndisturbed := c.lastRows != txn.Label{} && c.lastEvent == c.l.events
-	if isUndisturbed && txn.Conflicting(c.Transaction) == c.lastRows {
+	if isUndisturbed && c.Conflicting() == c.lastRows {
 		c.l.report("progress", fmt.Sprintf("nothing has happened since the last result of %v, which conflicts", c.history))
 	}
 }
@@ -251,7 +251,7 @@ func (c *client) failure(err error, r request) string {
 	}
 	text := strings.TrimPrefix(err.Error(), model.ErrTransactionOver.Error()+": ")
 	text = strings.Replace(text, txn.ErrConflict.Error(), "conflict", 1)
-	if blamed := txn.Conflicting(c.Transaction); blamed != (txn.Label{}) && errors.Is(err, txn.ErrConflict) {
+	if blamed := c.Conflicting(); blamed != (txn.Label{}) && errors.Is(err, txn.ErrConflict) {
 		text += ", blames " + c.l.texts[blamed.Text-1]
 	}
 	return text
@@ -270,10 +270,10 @@ func (c *client) describe(outcome string) string {
 	note(writes > 0, "writes=%d", writes)
 	isOpen := c.Err() == nil
 	note(txn.IsOnView(c.Transaction), "view")
-	note(isOpen && !txn.IsValidated(c.Transaction), "shortcut")
+	note(isOpen && !c.IsValidated(), "shortcut")
 	note(isOpen && c.KeepsLock(), "keeps-lock")
 	note(isOpen && c.IsLarge(), "large")
-	if l := txn.Displacing(c.Transaction); l != c.displacing {
+	if l := c.Displacing(); l != c.displacing {
 		c.displacing = l
 		note(true, "displaces")
 	}

@@ -9,8 +9,8 @@ func (t *Transaction) Preempt() { t.interruptStatement(errPreempted) }
 // BeginKill does the part of Kill that does not wait for the running call.
 func (t *Transaction) BeginKill(why error) {
 	t.markEnded(why)
-	t.leaveView()
+	t.viewer.leave()
 }
 
 // ReservedTables returns the number of tables in which ids are reserved for the current schema.
-func (h *Hold) ReservedTables() int { return len(h.m.reservedIDs.tables(h.origin())) }
+func (h *Hold) ReservedTables() int { return len(h.m.keys.Tables(h.schema())) }

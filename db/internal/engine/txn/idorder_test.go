@@ -80,9 +80,9 @@ func TestOvertakenIDs(t *testing.T) {
 					d.script("create table brief(a); drop table brief")
 				}
 				x := d.begin(true, model.SessionValues{})
-				txn.SetRequest(x, txn.Request{Provisional: variant >= 2})
+				x.SetRequest(txn.Request{Provisional: variant >= 2})
 				if test.ordersIDs {
-					txn.OrderIDs(x)
+					x.OrderIDs()
 				}
 				d.check(d.runAll(x, before))
 				d.script(`insert into o values(9, 'other', 1); insert into hidden(rowid) values(9);
@@ -127,7 +127,7 @@ func TestBothKindsOfIDs(t *testing.T) {
 	d.script("create table o(id integer primary key autoincrement)")
 	for ordered := range 2 {
 		both := []*txn.Transaction{d.begin(true, model.SessionValues{}), d.begin(true, model.SessionValues{})}
-		txn.OrderIDs(both[ordered])
+		(*txn.Transaction).OrderIDs(both[ordered])
 		d.expect(both[0], 0, insert, 1)
 		d.expect(both[1], 0, insert, 2)
 		for _, x := range both {
@@ -161,7 +161,7 @@ func TestOrderedIDAfterDeletion(t *testing.T) {
 				strings.Repeat(insert, 3))
 			produce := func() *txn.Transaction {
 				x := d.begin(true, model.SessionValues{})
-				txn.OrderIDs(x)
+				x.OrderIDs()
 				d.check(d.runAll(x, "insert into job(v) values('own')"))
 				return x
 			}

@@ -26,7 +26,7 @@ type pacer struct {
 
 func newPacer(ctx context.Context, t *Transaction, w *writer.Writer) pacer {
 	// A brief call would wait for the whole turns of others, and use only a fraction of its own.
-	free := max(model.LongTime-t.computed, share.TurnTime)
+	free := max(model.LongTime-t.effort.computed, share.TurnTime)
 	return pacer{ctx: ctx, t: t, w: w, user: share.UserOf(ctx), began: time.Now(), free: free}
 }
 
@@ -37,7 +37,7 @@ func (p *pacer) continues() bool {
 }
 
 func (p *pacer) hasRoom(elapsed time.Duration) bool {
-	if p.t.effort.IsWriting { // only this goroutine changes the effort
+	if p.t.effort.ended.IsWriting {
 		return p.t.hasRoom(p.w)
 	}
 	return p.reads.check(p.t, p.w, elapsed)

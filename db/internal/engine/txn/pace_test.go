@@ -18,7 +18,7 @@ func TestBriefCallNeedsNoTurn(t *testing.T) {
 		m := NewManager(Config{Turns: turns})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		p := newPacer(ctx, &Transaction{m: m, computed: time.Hour}, new(writer.Writer))
+		p := newPacer(ctx, &Transaction{m: m, effort: effortMeter{computed: time.Hour}}, new(writer.Writer))
 		p.reads.checked = time.Hour // no check of the disk is due
 		defer p.end()
 		if time.Sleep(time.Millisecond); !p.continues() {

@@ -19,8 +19,7 @@ type spaceWatch struct {
 
 // hasRoom is spaceWatch.check during a write.
 func (t *Transaction) hasRoom(w *writer.Writer) bool {
-	computed := t.computed + time.Since(t.writingSince) // only this goroutine changes them
-	return !w.Follows(model.RehearsedWrites) || t.space.check(t, w, computed)
+	return !w.Follows(model.RehearsedWrites) || t.effort.space.check(t, w, t.effort.elapsed())
 }
 
 // check measures the disk if that is due, and ends a transaction that has taken too much. Deletes may
@@ -41,5 +40,5 @@ func (s *spaceWatch) check(t *Transaction, w *writer.Writer, computed time.Durat
 	return err == nil
 }
 
-// NeedOf returns the disk space in bytes that the entry of a transaction takes. The caller must have called Finish.
-func NeedOf(t *Transaction) uint64 { return room.Need(t.footprint) }
+// Need returns the disk space in bytes that the entry of the transaction takes. The caller must have called Finish.
+func (t *Transaction) Need() uint64 { return room.Need(t.footprint) }

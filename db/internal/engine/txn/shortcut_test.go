@@ -46,7 +46,7 @@ create virtual table words using fts5(a)`)
 	const write = "insert into free values(2)"
 	ends := map[string]func(*txn.Transaction) error{
 		"commit":   func(x *txn.Transaction) error { _, err := x.Finish(t.Context()); return err },
-		"rollback": func(x *txn.Transaction) error { return txn.Validate(t.Context(), x) },
+		"rollback": func(x *txn.Transaction) error { return x.Validate(t.Context()) },
 		"error":    func(x *txn.Transaction) error { return d.try(x, "select abs(-9223372036854775808)") },
 	}
 	for _, test := range []struct {
@@ -78,7 +78,7 @@ create virtual table words using fts5(a)`)
 	} {
 		for name, end := range ends {
 			x := d.begin(true, model.SessionValues{})
-			txn.SetRequest(x, txn.Request{Provisional: !test.isFinal})
+			x.SetRequest(txn.Request{Provisional: !test.isFinal})
 			d.check(d.try(x, cmp.Or(test.first, "insert into t values(1)")))
 			for range 1 + test.reads {
 				_, err := d.run(x, "select n from seen")
@@ -86,8 +86,8 @@ create virtual table words using fts5(a)`)
 			}
 			d.script("update seen set n = n + 1")
 			err := d.try(x, test.sql)
-			if (err == nil) != test.isTaken || txn.IsValidated(x) == test.isTaken {
-				t.Errorf("%+v: got %v, validated: %t", test, err, txn.IsValidated(x))
+			if (err == nil) != test.isTaken || x.IsValidated() == test.isTaken {
+				t.Errorf("%+v: got %v, validated: %t", test, err, x.IsValidated())
 			}
 			if err := end(x); !errors.Is(err, txn.ErrConflict) {
 				t.Errorf("%+v: the %s returns %v", test, name, err)
@@ -99,7 +99,7 @@ create virtual table words using fts5(a)`)
 
 // Beside a writer of another table, a transaction has the results of plain SQLite, and no conflict.
 func TestShortcutsSameAsSQLite(t *testing.T) {
-	sameAsSQLite(t, math.MaxInt, 50, func(x *txn.Transaction) bool { return !txn.IsValidated(x) })
+	sameAsSQLite(t, math.MaxInt, 50, func(x *txn.Transaction) bool { return !x.IsValidated() })
 }
 
 // Its transactions are short, because errors and virtual tables soon end the use of views.
@@ -144,7 +144,7 @@ release s`, "\n")
 	d.check(plain.Exec("pragma foreign_keys = on;" + schema))
 	for range 600 / length {
 		x := d.begin(true, v)
-		txn.SetRequest(x, txn.Request{Provisional: true})
+		x.SetRequest(txn.Request{Provisional: true})
 		d.check(plain.Exec("pragma recursive_triggers = off; begin"))
 		plain.SetCounters(sqlite.Counters{})
 		for i := range length {
@@ -191,13 +191,13 @@ func rowsOf(conn *sqlite.Conn, text string) (rows []byte, err error) {
 func TestEndAfterShortcutClosesSQLiteTransaction(t *testing.T) {
 	d := open(t, model.NewestVersion)
 	x := d.begin(true, model.SessionValues{})
-	txn.SetRequest(x, txn.Request{Provisional: true})
+	x.SetRequest(txn.Request{Provisional: true})
 	d.check(errors.Join(d.try(x, "insert into t values(1)"), d.try(x, "select * from t")))
 	x.Kill(context.Canceled)
 	h := d.Lock(txn.Keep)
 	defer h.Unlock()
-	if isClosed := h.Writer().Conn.Autocommit(); txn.IsValidated(x) || !isClosed {
-		t.Errorf("validated: %t, closed: %t", txn.IsValidated(x), isClosed)
+	if isClosed := h.Writer().Conn.Autocommit(); x.IsValidated() || !isClosed {
+		t.Errorf("validated: %t, closed: %t", x.IsValidated(), isClosed)
 	}
 }
 
@@ -206,14 +206,14 @@ func TestShortcutsKeepSessionValues(t *testing.T) {
 	d := open(t, 5)
 	d.script("create table a(id integer primary key); create table b(id integer primary key); create table c(n unique)")
 	x := d.begin(true, model.SessionValues{})
-	txn.SetRequest(x, txn.Request{Provisional: true})
+	x.SetRequest(txn.Request{Provisional: true})
 	d.check(d.try(x, "insert into t(rowid, a) values(6, 1), (7, 2)"))
 	d.check(d.try(x, "insert into a values(10 * last_insert_rowid() + changes())"))
 	if d.try(x, "insert or fail into c values(1), (1)") == nil {
 		t.Error("a duplicate was inserted")
 	}
 	d.check(d.try(x, "insert into b select 10 * 72 + total_changes()"))
-	if txn.IsValidated(x) {
+	if x.IsValidated() {
 		t.Error("the last statement took no shortcut")
 	}
 	d.apply(d.finish(x, model.SessionValues{}))
@@ -227,7 +227,7 @@ func TestShortcutsSeeUserVersion(t *testing.T) {
 	for _, query := range []string{"select user_version from pragma_user_version", "pragma user_version"} {
 		d := open(t, 5)
 		x := d.begin(true, model.SessionValues{})
-		txn.SetRequest(x, txn.Request{Provisional: true})
+		x.SetRequest(txn.Request{Provisional: true})
 		d.check(d.try(x, "pragma user_version=5"))
 		d.script("insert into t(a) values(1)")
 		d.check(d.try(x, query))

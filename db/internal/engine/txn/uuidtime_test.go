@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/autokey"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -28,7 +29,7 @@ create table unrelated(id primary key default (uuid7()))`
 func (d *database) interleave(statements []string, at int, other string, options ...func(*txn.Transaction)) bool {
 	v, now := model.SessionValues{}, int64(d.engine.Applied())*int64(time.Minute)
 	x := d.begin(true, v)
-	txn.SetRequest(x, txn.Request{Provisional: true})
+	x.SetRequest(txn.Request{Provisional: true})
 	for _, apply := range options {
 		apply(x)
 	}
@@ -102,7 +103,7 @@ func TestUUIDsFollowCommits(t *testing.T) {
 	for text, newest := range map[string]int64{
 		insert:                        1,
 		insert + " returning n":       1,
-		"insert into other values(1)": 1, // its trigger stores a key only in the repetition
+		"insert into other values(1)": 1, // its trigger stores a key only in the replay
 		insert + " returning id":      2,
 	} {
 		d := open(t, model.NewestVersion)
@@ -157,7 +158,7 @@ func TestOrderOfKeptKeys(t *testing.T) {
 			d.script(ledger + "; create table job(id integer primary key, n); insert into job(n) values(1), (2)")
 			d.script(`create table relay(id primary key default (uuid7()), n);
 				create trigger copy after insert on relay begin insert into ledger values(new.n, 1); end`)
-			options := []func(*txn.Transaction){txn.OrderIDs}[:i]
+			options := []func(*txn.Transaction){(*txn.Transaction).OrderIDs}[:i]
 			if got := d.interleave(strings.Split(c.text, ";"), 0, c.other, options...); got != want {
 				t.Errorf("%+v, outcome %d: got %t", c, i, got)
 			}
@@ -174,7 +175,7 @@ func TestCopiedUUIDsOvertake(t *testing.T) {
 		d.script(ledger)
 		fetch := func(source int) *txn.Transaction {
 			x := d.begin(true, v)
-			txn.OrderIDs(x)
+			x.OrderIDs()
 			now := txn.StepOptions{UnixNano: int64(time.Second)}
 			r, _, err := x.Run(t.Context(), now, sources[source], new(model.Arguments))
 			d.check(err)
@@ -193,20 +194,20 @@ func TestCopiedUUIDsOvertake(t *testing.T) {
 // Keeping the lock after a conflict would make the writers of all tables wait. The transaction is retried instead.
 func TestUUIDConflictKeepsNoLock(t *testing.T) {
 	const insert = addOne + " returning id"
-	for _, pause := range []time.Duration{0, txn.ShortestTurn} {
+	for _, pause := range []time.Duration{0, autokey.ShortestTurn} {
 		synctest.Test(t, func(t *testing.T) {
 			d := open(t, model.NewestVersion)
 			d.script(ledger)
 			takesTurns := func(x *txn.Transaction) {
-				txn.SetRequest(x, txn.Request{Label: txn.Label{Text: 1, Inserts: true, HasConflicted: true}})
+				x.SetRequest(txn.Request{Label: txn.Label{Text: 1, Inserts: true, HasConflicted: true}})
 				time.Sleep(pause)
 			}
-			if d.interleave([]string{insert}, 0, addOne, txn.OrderIDs, takesTurns) {
+			if d.interleave([]string{insert}, 0, addOne, (*txn.Transaction).OrderIDs, takesTurns) {
 				t.Error("the overtaken transaction commits")
 			}
 			x := d.begin(true, model.SessionValues{})
 			defer x.Kill(errors.New("the test is over"))
-			txn.OrderIDs(x)
+			x.OrderIDs()
 			d.check(d.runAll(x, insert))
 			if x.KeepsLock() {
 				t.Errorf("after a transaction of %v, the retry keeps the lock", pause)
@@ -223,7 +224,7 @@ func TestUUIDsOfManyTables(t *testing.T) {
 		d.script(fmt.Sprintf("create table u%d(id default (uuid7()))", i))
 		inserts += fmt.Sprintf("insert into u%d default values;", i)
 	}
-	if !d.interleave([]string{addOne + " returning id"}, 0, inserts, txn.OrderIDs) {
+	if !d.interleave([]string{addOne + " returning id"}, 0, inserts, (*txn.Transaction).OrderIDs) {
 		t.Error("the insert has a conflict")
 	}
 }
@@ -236,11 +237,11 @@ func TestUUIDsBlameNoInsert(t *testing.T) {
 		var x *txn.Transaction
 		capture := func(begun *txn.Transaction) {
 			x = begun
-			txn.SetRequest(x, txn.Request{Label: label})
+			x.SetRequest(txn.Request{Label: label})
 		}
 		statements := []string{"insert into ledger(n) values(7) returning " + column, "select count(*) from unrelated"}
-		commits := d.interleave(statements, 1, addOne+";"+unrelated, txn.OrderIDs, capture)
-		if isBlamed := txn.Conflicting(x) == label; commits || isBlamed {
+		commits := d.interleave(statements, 1, addOne+";"+unrelated, (*txn.Transaction).OrderIDs, capture)
+		if isBlamed := x.Conflicting() == label; commits || isBlamed {
 			t.Errorf("with %s, the insert is blamed: %t; the end is %v", column, isBlamed, x.Err())
 		}
 	}

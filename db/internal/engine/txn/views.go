@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/engine/autokey"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -56,7 +57,7 @@ type view struct {
 // source is what a connection was opened for. The log ends when the settings or the statistics change.
 type source struct {
 	log    *sqlite.PageLog
-	origin origin
+	schema autokey.Schema
 }
 
 // fate says what happens to a view after its use. If several are requested, the last of these wins.
@@ -97,7 +98,10 @@ func (p *Views) acquire(t *Transaction, user share.User, interrupt context.Cance
 		return nil, false
 	}
 	for _, x := range p.all { // the first free view is preferred, so that needless ones become idle
-		if x.busy == nil && x.source == s.source && (x.owner == t || x.owner == nil && v == nil) {
+		if x.busy != nil || x.source != s.source {
+			continue
+		}
+		if x.owner == t || (x.owner == nil && v == nil) {
 			v = x
 		}
 	}
@@ -109,9 +113,11 @@ func (p *Views) acquire(t *Transaction, user share.User, interrupt context.Cance
 	}
 	isNew = v.owner != t
 	if isNew {
-		v.owner, v.frames = t, s.log.Frames()
+		v.owner = t
+		v.frames = s.log.Frames()
 	}
-	v.busy, v.interrupt = make(chan struct{}), interrupt
+	v.busy = make(chan struct{})
+	v.interrupt = interrupt
 	return v, isNew
 }
 
@@ -148,7 +154,9 @@ func (p *Views) release(v *view, f fate) {
 		p.config.ViewPool.Free(v.user, 1)
 		return
 	}
-	v.busy, v.fate, v.isOpening = nil, kept, false
+	v.busy = nil
+	v.fate = kept
+	v.isOpening = false
 	v.idle.Reset(viewIdleTime)
 }
 
@@ -175,9 +183,11 @@ func (p *Views) end(f fate, matches func(*view) bool) (busy []chan struct{}) {
 		switch {
 		case !matches(v):
 		case v.busy == nil:
-			v.busy, unused = make(chan struct{}), append(unused, v)
+			v.busy = make(chan struct{})
+			unused = append(unused, v)
 		default:
-			v.fate, busy = max(v.fate, f), append(busy, v.busy)
+			v.fate = max(v.fate, f)
+			busy = append(busy, v.busy)
 			v.interrupt()
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/policy"
 )
 
-// Some work runs only on some nodes: transactions, speculation, repetitions and their reads. It uses the connection
+// Some work runs only on some nodes: transactions, speculation, replays and their reads. It uses the connection
 // that applies the log, and must leave nothing on it that an entry could notice. DESIGN.md lists these states.
 
 // restoreConnection removes what work has left on the connection. Every entry, transaction and speculation ends with

@@ -70,7 +70,7 @@ func (t *Tx) Rollback(ctx context.Context, why error) *fault.Error {
 // validate ensures that all results so far come from one state, unless the client knows that they are void. That is not
 // possible after the transaction has ended.
 func (t *Tx) validate(ctx context.Context) *fault.Error {
-	if txn.IsValidated(t.body) || t.isVoid {
+	if t.body.IsValidated() || t.isVoid {
 		return nil
 	}
 	defer t.work()()
@@ -79,7 +79,7 @@ func (t *Tx) validate(ctx context.Context) *fault.Error {
 			return failed
 		}
 	}
-	if err := txn.Validate(ctx, t.body); err != nil {
+	if err := t.body.Validate(ctx); err != nil {
 		return statementError(err)
 	}
 	return nil

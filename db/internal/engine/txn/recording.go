@@ -1,0 +1,37 @@
+package txn
+
+import (
+	"github.com/rsqld/rsqld/db/command"
+	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+)
+
+// stepOverhead is an upper limit for the size of the fields of a step that are set after its execution.
+const stepOverhead = 64
+
+// recording contains the statements of a transaction so far. Restoring a copy takes the later ones back.
+type recording struct {
+	// steps will be the entry. bytes is their approximate size there, and savepoints are those that they have left open.
+	steps      []*commandpb.Step
+	bytes      int
+	savepoints savepoints
+	readSet    readSet
+}
+
+// checkSize returns an error if the entry has no room for a step.
+func (r *recording) checkSize(step *commandpb.Step) error {
+	if r.bytes+step.SizeVT()+stepOverhead > command.MaxBytes-stepOverhead {
+		return model.TooLarge("log.max_entry", command.MaxBytes, "bytes of statements and arguments in one transaction")
+	}
+	if len(r.steps) >= command.MaxStatements {
+		return model.TooLarge("max_statements", command.MaxStatements, "statements that write in one transaction")
+	}
+	return nil
+}
+
+// record adds a step of the entry.
+func (r *recording) record(o observed) {
+	r.readSet.add(o)
+	r.bytes += o.SizeVT() + stepOverhead
+	r.steps = append(r.steps, o.Step)
+}

@@ -1,0 +1,51 @@
+package txn
+
+import "github.com/rsqld/rsqld/db/sqltext"
+
+// statement is all that the mechanisms of this package know from the text of a statement. What only its program shows,
+// such as its triggers, they ask of the compiled sqlite.Stmt.
+type statement struct {
+	// text begins with the statement, and may contain further ones.
+	text string
+	// isSelect, changesRows and movesSavepoint classify its verb. inserts is a case of changesRows.
+	isSelect, changesRows, inserts, movesSavepoint bool
+	// savepoint and afterSavepoint are the parsed statement and the rest of the text, if it moves a savepoint.
+	savepoint      sqltext.Savepoint
+	afterSavepoint string
+	// table is the table that it changes. Like text, it refers to the memory of the request.
+	table string
+	// hasQuery reports that a write contains a query.
+	hasQuery bool
+	// onlyAddsRows reports that it is an INSERT with VALUES and without a query, an OR or an ON CONFLICT.
+	onlyAddsRows bool
+}
+
+// classify describes the first statement of a text, without checking its syntax.
+func classify(text string) statement {
+	head := sqltext.ParseHead(text)
+	s := statement{
+		text:        text,
+		isSelect:    head.Verb.Is("select"),
+		changesRows: head.ChangesRows(),
+		inserts:     head.Inserts(),
+		table:       head.Name,
+	}
+	s.savepoint, s.afterSavepoint, s.movesSavepoint = sqltext.ParseSavepoint(text)
+	if s.isSelect || s.movesSavepoint {
+		return s
+	}
+	hasUpsert := false
+	scanner := sqltext.NewScanner(sqltext.Skip(text))
+	first := scanner.Next()
+	for t := first; t.Kind != sqltext.End && t.Kind != sqltext.Semicolon; t = scanner.Next() {
+		switch {
+		case t.Is("select"):
+			s.hasQuery = true
+		case t.Is("on"):
+			hasUpsert = true
+		}
+	}
+	hasModifier := head.Modifier != sqltext.Token{}
+	s.onlyAddsRows = first.Is("insert") && !hasModifier && !s.hasQuery && !hasUpsert
+	return s
+}
