@@ -34,10 +34,10 @@ var harmlessUses = map[string]string{
 	"db/internal/engine/writer/entry.go: perform uses time.Now":   "it selects the path of later writes",
 	"db/internal/engine/writer/entry.go: perform uses time.Since": "it selects the path of later writes",
 
-	"db/sqlite/fileid.go: a declaration uses os.FileInfo": "it finds the frozen views of a file, which no entry reads",
-	"db/sqlite/fileid.go: identify uses os.Stat":          "it finds the frozen views of a file, which no entry reads",
-	"db/sqlite/fileid.go: identify uses os.IsNotExist":    "it finds the frozen views of a file, which no entry reads",
-	"db/sqlite/fileid.go: is uses os.SameFile":            "it finds the frozen views of a file, which no entry reads",
+	"db/sqlite/fileid.go: a declaration uses os.FileInfo": "it finds the frozen states of a file, which no entry reads",
+	"db/sqlite/fileid.go: identify uses os.Stat":          "it finds the frozen states of a file, which no entry reads",
+	"db/sqlite/fileid.go: identify uses os.IsNotExist":    "it finds the frozen states of a file, which no entry reads",
+	"db/sqlite/fileid.go: is uses os.SameFile":            "it finds the frozen states of a file, which no entry reads",
 
 	"db/sqlite/layer.go: write uses time.Now":   "it paces the writes to a file",
 	"db/sqlite/layer.go: write uses time.Since": "it paces the writes to a file",

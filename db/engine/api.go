@@ -100,7 +100,7 @@ type (
 	UserToken = system.UserToken
 	// Users contains all users and their tokens.
 	Users = system.Users
-	// Trial is the outcome of a script that was executed on a private view.
+	// Trial is the outcome of a script that was executed on an overlay.
 	Trial = writer.Trial
 	// Restorable describes a file that can replace the database of a cluster.
 	Restorable = restorefile.Restorable

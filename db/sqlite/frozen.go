@@ -25,7 +25,7 @@ type Frozen struct {
 	identity       *fileID
 	size, pageSize int64
 	scratch        Scratch
-	// isDirect reports that a View bypasses the page cache.
+	// isDirect reports that an Overlay bypasses the page cache.
 	isDirect bool
 
 	mu sync.Mutex // guards the fields below
@@ -56,7 +56,7 @@ func Freeze(snapshot *Conn, path string, scratch Scratch) (*Frozen, error) {
 	if snapshot.Autocommit() || snapshot.vfs.identity == nil {
 		return nil, errors.New("freezing a database: the connection is read-only, or has no transaction")
 	}
-	pages, err := NewView(snapshot, nil, 0)
+	pages, err := NewOverlay(snapshot, nil, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +77,7 @@ func Freeze(snapshot *Conn, path string, scratch Scratch) (*Frozen, error) {
 }
 
 // saveLogged saves the pages of a transaction that the database file lacks, or that a checkpoint may be writing.
-func (f *Frozen) saveLogged(snapshot *Conn, pages *View) error {
+func (f *Frozen) saveLogged(snapshot *Conn, pages *Overlay) error {
 	file, err := snapshot.databaseFile()
 	if err != nil {
 		return err
@@ -200,8 +200,8 @@ func (f *Frozen) open() (*rawFile, error) {
 	return nil, missing
 }
 
-// View returns a view for a connection that only reads (Options.View). The caller must close it.
-func (f *Frozen) View() (*View, error) {
+// View returns an overlay for a connection that only reads (Options.View). The caller must close it.
+func (f *Frozen) View() (*Overlay, error) {
 	file, err := f.open()
 	if err != nil {
 		return nil, err
@@ -212,7 +212,7 @@ func (f *Frozen) View() (*View, error) {
 			return nil, err
 		}
 	}
-	return &View{
+	return &Overlay{
 		base: func(b []byte, offset int64) error { return f.read(file, b, offset) }, release: file.close,
 		size: f.size, snapshotSize: f.size, pageSize: f.pageSize,
 	}, nil

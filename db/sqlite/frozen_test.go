@@ -100,7 +100,7 @@ func checkpoint(t *testing.T, c *Conn, mode CheckpointMode) {
 	}
 }
 
-// Whatever happens to a database, overlapping views keep the bytes of their moments, or fail for lack of space.
+// Whatever happens to a database, overlapping frozen databases keep the bytes of their moments, or fail for lack of space.
 func TestFrozenSameAsCopy(t *testing.T) {
 	random, path := rand.New(rand.NewPCG(*frozenSeed, 0)), tempFile(t)
 	o := WriterOptions(NewClock())
@@ -121,7 +121,7 @@ func TestFrozenSameAsCopy(t *testing.T) {
 		case choice < 10 || isPinned:
 			checkpoint(t, writer, CheckpointPassive)
 		case choice == 10:
-			checkpoint(t, writer, CheckpointTruncate) // it fails if a view keeps the log
+			checkpoint(t, writer, CheckpointTruncate) // it fails if a frozen database keeps the log
 		default:
 			if err := writer.Close(); err != nil { // the last connection makes a checkpoint
 				t.Fatal(err)
@@ -160,11 +160,11 @@ func TestFrozenSameAsCopy(t *testing.T) {
 		}
 	}
 	if got := valueOf(t, writer, "PRAGMA integrity_check"); got != "ok" || compared < 50 || full == 0 {
-		t.Errorf("the database is %s; %d views were compared, and %d were full", got, compared, full)
+		t.Errorf("the database is %s; %d copies were compared, and %d were full", got, compared, full)
 	}
 }
 
-// A view is read while checkpoints overwrite its pages, and its log has more frames than one region of its index.
+// A frozen database is read while checkpoints overwrite its pages, and its log has more frames than one region of its index.
 func TestFrozenBesideCheckpoints(t *testing.T) {
 	path := tempFile(t)
 	writer := mustOpen(t, path, WriterOptions(NewClock()))
@@ -207,7 +207,7 @@ func TestFrozenAfterShrinking(t *testing.T) {
 	}
 }
 
-func TestFrozenView(t *testing.T) {
+func TestFrozenOverlay(t *testing.T) {
 	path := tempFile(t)
 	writer := mustOpen(t, path, WriterOptions(NewClock()))
 	mustExec(t, writer, fillT)
@@ -215,13 +215,13 @@ func TestFrozenView(t *testing.T) {
 	m := mustFreeze(t, path)
 	mustExec(t, writer, "DROP TABLE t; PRAGMA incremental_vacuum")
 	checkpoint(t, writer, CheckpointTruncate)
-	view, err := m.View()
+	overlay, err := m.View()
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(view.Close)
+	t.Cleanup(overlay.Close)
 	o := CheckpointOptions()
-	o.View = view
+	o.View = overlay
 	conn := mustOpen(t, path+".view", o)
 	if got := valueOf(t, conn, "SELECT count(*) FROM t") + valueOf(t, conn, "PRAGMA integrity_check"); got != "200ok" {
 		t.Errorf("got %s", got)
@@ -244,7 +244,7 @@ func TestFrozenReplaced(t *testing.T) {
 	}
 }
 
-// After a view was read, the process still has its lock on the database.
+// After an overlay was read, the process still has its lock on the database.
 func TestFrozenKeepsLocks(t *testing.T) {
 	const variable = "RSQLD_TEST_LOCKED"
 	if path := os.Getenv(variable); path != "" {

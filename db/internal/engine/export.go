@@ -21,9 +21,9 @@ type Export struct {
 	// Warnings are those of Backup.
 	Warnings []string
 
-	// conn uses view, which consists of the snapshot of base and of the changed pages.
+	// conn uses overlay, which consists of the snapshot of base and of the changed pages.
 	base, conn *sqlite.Conn
-	view       *sqlite.View
+	overlay    *sqlite.Overlay
 	changed    *os.File
 }
 
@@ -67,12 +67,12 @@ func (x *Export) open(e *Engine) (err error) {
 	if err := x.base.Exec("BEGIN"); err != nil {
 		return err
 	}
-	x.view, err = sqlite.NewView(x.base, x.changed, math.MaxInt64)
+	x.overlay, err = sqlite.NewOverlay(x.base, x.changed, math.MaxInt64)
 	if err != nil {
 		return err
 	}
 	options := files.ScratchOptions()
-	options.View, options.Create, options.TempDir = x.view, true, e.disk.TempDir()
+	options.View, options.Create, options.TempDir = x.overlay, true, e.disk.TempDir()
 	x.conn, err = sqlite.Open(x.changed.Name()+".view", options)
 	if err != nil {
 		return err
@@ -85,12 +85,12 @@ func (x *Export) open(e *Engine) (err error) {
 	return x.conn.Exec(fmt.Sprint("PRAGMA user_version=", version))
 }
 
-// explain replaces an error by its cause in the view, for which SQLite has only a result code.
+// explain replaces an error by its cause in the overlay, for which SQLite has only a result code.
 func (x *Export) explain(err error) error {
-	if err == nil || x.view == nil {
+	if err == nil || x.overlay == nil {
 		return err
 	}
-	return cmp.Or(x.view.Err(), err)
+	return cmp.Or(x.overlay.Err(), err)
 }
 
 // ReadAt implements io.ReaderAt.
@@ -121,8 +121,8 @@ func (x *Export) Close() (err error) {
 	if x.conn != nil {
 		err = x.conn.Close()
 	}
-	if x.view != nil {
-		x.view.Close()
+	if x.overlay != nil {
+		x.overlay.Close()
 	}
 	if x.base != nil {
 		err = errors.Join(err, x.base.Close())

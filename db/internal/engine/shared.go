@@ -44,7 +44,7 @@ func newShared(c Config) *shared {
 	d := &files.Disk{
 		Dir: c.Dir, SnapshotDir: c.SnapshotDir, Reserve: c.Reserve, FreeSpace: files.FreeSpace, Guard: c.Guard,
 	}
-	d.Holders.Set(files.FrozenViews, files.Views{Disk: d})
+	d.Holders.Set(files.FrozenDatabases, files.FrozenHolder{Disk: d})
 	limits := read.NewLimits(c.MaxReaders, cmp.Or(c.MaxTempBytes, DefaultMaxTempBytes), d, c.Memory, c.ReaderTimeout)
 	return &shared{
 		limits: limits, disk: d, trials: share.New(share.Trials, maxTrials), views: share.New(share.Views, maxViews(c)),

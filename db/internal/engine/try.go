@@ -21,7 +21,7 @@ import (
 // maxTrials is the size of the pool of trials.
 const maxTrials = 2
 
-// Try executes a script on a private view of the database and discards its changes. Entries are applied meanwhile. The
+// Try executes a script on an overlay of the database and discards its changes. Entries are applied meanwhile. The
 // statements have the same restrictions and limits as those of an entry, but no budget.
 //
 // The trial ends with ctx, after Engine.ReaderTimeout (ErrTrialTimeout), or when its changes exceed the setting
@@ -65,7 +65,7 @@ func (e *Engine) try(ctx context.Context, c *commandpb.Command) (t *writer.Trial
 	return t, err
 }
 
-// tryOn executes a script on a view of a reader's snapshot.
+// tryOn executes a script on an overlay of a reader's snapshot.
 func (e *Engine) tryOn(ctx context.Context, snapshot *sqlite.Conn, c *commandpb.Command) (t *writer.Trial, err error) {
 	if err := model.Exec(snapshot, "BEGIN"); err != nil {
 		return nil, fmt.Errorf("taking a snapshot: %w", err)
@@ -77,13 +77,13 @@ func (e *Engine) tryOn(ctx context.Context, snapshot *sqlite.Conn, c *commandpb.
 		return nil, fmt.Errorf("trying a request: %w", err)
 	}
 	defer func() { err = errors.Join(err, file.Close(), os.Remove(file.Name())) }()
-	view, err := sqlite.NewView(snapshot, file, limit)
+	overlay, err := sqlite.NewOverlay(snapshot, file, limit)
 	if err != nil {
 		return nil, fmt.Errorf("taking a snapshot: %w", err)
 	}
-	defer view.Close()
+	defer overlay.Close()
 	clock := sqlite.NewClock()
-	options := e.reads.TempOf(share.UserOf(ctx)).Limited(sqlite.ViewOptions(clock, view))
+	options := e.reads.TempOf(share.UserOf(ctx)).Limited(sqlite.OverlayOptions(clock, overlay))
 	w, err := writer.Open(file.Name(), options, writer.Config{
 		Database: e.id, Inherit: e.inherit, Clock: clock, CountsRows: true,
 	})
@@ -97,18 +97,18 @@ func (e *Engine) tryOn(ctx context.Context, snapshot *sqlite.Conn, c *commandpb.
 	var fromSQLite *sqlite.Error
 	if errors.As(err, &fromSQLite) && fromSQLite.Limit != nil {
 		err = fromSQLite.Limit
-	} else if errors.Is(view.Err(), sqlite.ErrViewFull) {
+	} else if errors.Is(overlay.Err(), sqlite.ErrOverlayFull) {
 		err = fullErr
-	} else if files.Full(view.Err()) || files.Full(err) && !errors.Is(err, files.ErrTempSpace) {
+	} else if files.Full(overlay.Err()) || files.Full(err) && !errors.Is(err, files.ErrTempSpace) {
 		err = files.ErrTrialSpace
 	}
 	if err == nil {
-		t.Bytes = view.Written()
+		t.Bytes = overlay.Written()
 	}
 	return t, errors.Join(err, w.Close())
 }
 
-// runTrial executes a script with the writer of a view. Like a read, it takes turns, so that one core remains for
+// runTrial executes a script with the writer of an overlay. Like a read, it takes turns, so that one core remains for
 // writes.
 func (e *Engine) runTrial(ctx context.Context, w *writer.Writer, c *commandpb.Command) (*writer.Trial, error) {
 	user := share.UserOf(ctx)

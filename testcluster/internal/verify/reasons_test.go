@@ -6,4 +6,7 @@ package verify
 // member has the form Type.Member, and a dot is the package itself. A new release empties the list.
 type reason struct{ pkg, names, why string }
 
-var reasons = []reason{}
+var reasons = []reason{
+	{"db/sqlite", "Overlay OverlayFile ErrOverlayFull NewOverlay OverlayOptions",
+		"the word view is left to SQL and to concurrent transactions"},
+}

@@ -67,13 +67,13 @@ func (f *Frozen) Query(read func(*sqlite.Conn) error) error {
 	if err := f.Wait(); err != nil {
 		return err
 	}
-	view, err := f.pages.View()
+	overlay, err := f.pages.View()
 	if err != nil {
 		return f.explain(err)
 	}
-	defer view.Close()
+	defer overlay.Close()
 	o := sqlite.CheckpointOptions()
-	o.View = view
+	o.View = overlay
 	conn, err := sqlite.Open(f.link, model.Options(f.generation.Version, o)) // no write-ahead log has that name
 	if err == nil {
 		conn, err = holdSnapshot(conn)
@@ -81,7 +81,7 @@ func (f *Frozen) Query(read func(*sqlite.Conn) error) error {
 	if err == nil {
 		err = errors.Join(read(conn), conn.Close())
 	}
-	return cmp.Or(view.Err(), err)
+	return cmp.Or(overlay.Err(), err)
 }
 
 // explain returns the reason why the file has lost its name, if that is the error.

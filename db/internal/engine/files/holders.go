@@ -16,8 +16,8 @@ const (
 	ReplacedFiles Rank = iota
 	// ExtraLog is the Raft log beyond its usual size. Without it, an absent member needs a snapshot.
 	ExtraLog
-	// FrozenViews are the old pages and dropped databases that checks, backups and snapshots read. Those jobs fail.
-	FrozenViews
+	// FrozenDatabases are the old pages and dropped databases that checks, backups and snapshots read. Those jobs fail.
+	FrozenDatabases
 	// ChangeFeeds are the recorded changes. Readers that still need them are told of the gap.
 	ChangeFeeds
 	ranks

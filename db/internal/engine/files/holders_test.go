@@ -32,7 +32,7 @@ func TestHolders(t *testing.T) {
 	} {
 		var hs Holders
 		held := [...]heap{10, 10, 10, 10}
-		for i, r := range []Rank{ReplacedFiles, ExtraLog, FrozenViews, ChangeFeeds} {
+		for i, r := range []Rank{ReplacedFiles, ExtraLog, FrozenDatabases, ChangeFeeds} {
 			hs.Set(r, &held[i])
 		}
 		missing := func() int64 { return int64(c.wanted - (40 - held[0] - held[1] - held[2] - held[3])) }
@@ -47,24 +47,24 @@ func TestHolders(t *testing.T) {
 	}
 }
 
-// A view costs nothing while its database exists, and all of its size after a drop.
-func TestViewOfDroppedDatabase(t *testing.T) {
-	views, path := Views{&Disk{SnapshotDir: t.TempDir()}}, filepath.Join(t.TempDir(), "main.sqlite")
+// A frozen database costs nothing while its original exists, and all of its size after a drop.
+func TestFrozenDatabaseIsDropped(t *testing.T) {
+	frozen, path := FrozenHolder{&Disk{SnapshotDir: t.TempDir()}}, filepath.Join(t.TempDir(), "main.sqlite")
 	if err := os.WriteFile(path, make([]byte, 1000), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s := views.Disk.NewScratch()
+	s := frozen.Disk.NewScratch()
 	defer s.Close()
 	link, isLinked := s.link(path)
-	views.Release(1)
+	frozen.Release(1)
 	if err := s.Err(); err != nil {
 		t.Fatalf("a job that takes no space ends with %v", err)
 	}
 	RemoveDatabase(path)
-	if got, want := views.Spare(), DatabaseBytes(link); got != want {
+	if got, want := frozen.Spare(), DatabaseBytes(link); got != want {
 		t.Errorf("it spares %d bytes, want %d", got, want)
 	}
-	views.Release(1)
+	frozen.Release(1)
 	if Full(s.Err()) != isLinked || DatabaseBytes(link) > 0 {
 		t.Errorf("the job returns %v, and keeps %d bytes", s.Err(), DatabaseBytes(link))
 	}

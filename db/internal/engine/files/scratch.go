@@ -64,13 +64,13 @@ func (s *Scratch) end(why error) {
 func (s *Scratch) isLarge() bool { return s.size > s.disk.Reserve/scratchShare }
 
 // makeRoom returns an error if the disk is too full for the Scratch and so many further bytes. Only the holders before
-// the frozen views give way. The caller holds s.mu, for which Holders.Release may be waiting.
+// the frozen databases give way. The caller holds s.mu, for which Holders.Release may be waiting.
 func (s *Scratch) makeRoom(bytes int64) error {
 	if !s.isLarge() {
 		return nil
 	}
 	d := s.disk
-	releaseIfEnough(d.Holders.before(FrozenViews), d.missing(d.Dir, bytes+scratchStep+d.Reserve))
+	releaseIfEnough(d.Holders.before(FrozenDatabases), d.missing(d.Dir, bytes+scratchStep+d.Reserve))
 	return d.CheckRoom("copy of the pages that changed meanwhile", bytes+scratchStep)
 }
 

@@ -43,7 +43,7 @@ func (t *TempSpace) Take(bytes int64) error {
 		limit := model.TooLarge("--temp-max-bytes", full.Size, "bytes in temporary files")
 		return fmt.Errorf("%w: %w; %s", files.ErrTempSpace, limit, full.Holders)
 	}
-	free, err := d.Provide(files.FrozenViews, bytes+d.Reserve) // a read ends no other job
+	free, err := d.Provide(files.FrozenDatabases, bytes+d.Reserve) // a read ends no other job
 	if err == nil && free < bytes+d.Reserve {
 		err = fmt.Errorf("%w: %d MiB are free in %s, and %d have to remain%s",
 			files.ErrTempSpace, free>>20, d.Dir, d.Reserve>>20, d.UsageClause())

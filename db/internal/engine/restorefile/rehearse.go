@@ -29,12 +29,12 @@ func rehearse(path string, v model.Version) (err error) {
 	if err := conn.Exec("BEGIN"); err != nil {
 		return err
 	}
-	view, err := sqlite.NewView(conn, new(changedPages), math.MaxInt64)
+	overlay, err := sqlite.NewOverlay(conn, new(changedPages), math.MaxInt64)
 	if err != nil {
 		return err
 	}
-	defer view.Close()
-	options := model.Options(v, sqlite.ViewOptions(sqlite.NewClock(), view))
+	defer overlay.Close()
+	options := model.Options(v, sqlite.OverlayOptions(sqlite.NewClock(), overlay))
 	options.Create, options.TempDir = true, filepath.Dir(path)
 	w, err := writer.Open(path+".view", options, writer.Config{Clock: options.Clock, Inherit: func(*system.State) {}})
 	if err == nil {
@@ -54,7 +54,7 @@ func rehearse(path string, v model.Version) (err error) {
 
 const dropAdvice = "drop that object with sqlite3 in a copy of the file"
 
-// changedPages is a sqlite.ViewFile in memory.
+// changedPages is a sqlite.OverlayFile in memory.
 type changedPages []byte
 
 func (p *changedPages) ReadAt(b []byte, offset int64) (int, error) {

@@ -5,7 +5,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
-// Trial is the outcome of a script that was executed on a private view.
+// Trial is the outcome of a script that was executed on an overlay.
 type Trial struct {
 	// Result is the result that an entry with the script would have had when the trial began. It contains rows only if
 	// it is Repeated.
@@ -18,7 +18,7 @@ type Trial struct {
 	Bytes, Growth int64
 }
 
-// Try executes a script with a budget on a private view of the database. age is that of the cluster after it.
+// Try executes a script with a budget on an overlay of the database. age is that of the cluster after it.
 // Try calls progress with the steps of SQLite's virtual machine since the last call.
 func (w *Writer) Try(c *commandpb.Command, b model.Budget, age int64, progress func(steps int64)) (*Trial, error) {
 	w.Conn.SetProgress(StepsPerCount, func() bool {

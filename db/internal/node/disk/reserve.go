@@ -18,7 +18,7 @@ import (
 // commands that are not SQL.
 //
 // A write of a few bytes can change many pages. If the largest ordinary script (sql.light_bytes) might not fit, the leader
-// therefore tries each script on a private view first (package store), and then knows how much space it needs. It also
+// therefore tries each script on an overlay first (package store), and then knows how much space it needs. It also
 // knows how much space each voter needs for entries that it has not applied yet (Reports.backlog).
 //
 // Only the leader checks this, before it proposes a command. Replicas execute each entry of the log regardless of their free

@@ -14,7 +14,7 @@ type path uint8
 const (
 	// ordinary is an entry without preparation. All nodes roll a script back if it exceeds a small budget.
 	ordinary path = iota
-	// trial measures a script on a private view of the leader's database, where it delays no other write.
+	// trial measures a script on an overlay of the leader's database, where it delays no other write.
 	trial
 	// budgeted is an entry with a budget that follows from the trial.
 	budgeted

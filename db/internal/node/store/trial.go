@@ -12,7 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 )
 
-// try measures the script on a private view.
+// try measures the script on an overlay.
 func (w *write) try(ctx context.Context) {
 	w.checkSpace(ctx)
 	if !w.isOpen() {

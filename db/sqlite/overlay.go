@@ -10,19 +10,19 @@ import (
 	lib "modernc.org/sqlite/lib"
 )
 
-// ErrViewFull reports that the changed pages of a View exceed its limit.
-var ErrViewFull = errors.New("the file of a private view is full")
+// ErrOverlayFull reports that the changed pages of an Overlay exceed its limit.
+var ErrOverlayFull = errors.New("the file of an overlay is full")
 
-// A View is a private copy of a database. A connection with this view (Options.View) reads unchanged pages from a
+// An Overlay is a private copy of a database. A connection with this overlay (Options.View) reads unchanged pages from a
 // snapshot and writes changed pages to a separate file. The database and its other connections are not affected. The
 // caller discards the file.
 //
-// Only the goroutine of that connection may use the View.
-type View struct {
+// Only the goroutine of that connection may use the Overlay.
+type Overlay struct {
 	// base reads from the snapshot, within one page. release ends its use.
 	base    func(to []byte, offset int64) error
 	release func()
-	file    ViewFile
+	file    OverlayFile
 	// size is the size of the database in bytes. Only pages before snapshotSize come from the snapshot.
 	size, snapshotSize int64
 	pageSize           int64
@@ -35,16 +35,16 @@ type View struct {
 	table uintptr
 }
 
-// ViewFile contains the changed pages of a View.
-type ViewFile interface {
+// OverlayFile contains the changed pages of an Overlay.
+type OverlayFile interface {
 	io.ReaderAt
 	io.WriterAt
 }
 
-// NewView returns a view of the snapshot of a connection with an open transaction. The connection must not be used for
+// NewOverlay returns an overlay of the snapshot of a connection with an open transaction. The connection must not be used for
 // other purposes until Close. limit is the maximum size of the changed pages in bytes.
-func NewView(snapshot *Conn, file ViewFile, limit int64) (*View, error) {
-	v := &View{file: file, limit: limit, offsets: make(map[int64]int64)}
+func NewOverlay(snapshot *Conn, file OverlayFile, limit int64) (*Overlay, error) {
+	v := &Overlay{file: file, limit: limit, offsets: make(map[int64]int64)}
 	for _, p := range []struct {
 		to  *int64
 		sql string
@@ -72,7 +72,7 @@ func NewView(snapshot *Conn, file ViewFile, limit int64) (*View, error) {
 	return v, nil
 }
 
-// readPage reads a part of a page with the statement of NewView.
+// readPage reads a part of a page with the statement of NewOverlay.
 func readPage(page *Stmt, to []byte, number, within int64) error {
 	if err := page.BindInt64(1, number); err != nil {
 		return err
@@ -87,33 +87,33 @@ func readPage(page *Stmt, to []byte, number, within int64) error {
 	return errors.Join(err, page.Reset())
 }
 
-// Close ends the use of the snapshot. The connection that uses the view must be closed first.
-func (v *View) Close() { v.release() }
+// Close ends the use of the snapshot. The connection that uses the overlay must be closed first.
+func (v *Overlay) Close() { v.release() }
 
 // Written returns the size of the changed pages in the file. Conn.Flush writes the changed pages that are still in
 // memory.
-func (v *View) Written() int64 { return int64(len(v.offsets)) * v.pageSize }
+func (v *Overlay) Written() int64 { return int64(len(v.offsets)) * v.pageSize }
 
 // Err returns the first error of reading or writing a page, for which SQLite reports only a result code.
-func (v *View) Err() error { return v.err }
+func (v *Overlay) Err() error { return v.err }
 
-func (v *View) fail(code int32, err error) int32 {
+func (v *Overlay) fail(code int32, err error) int32 {
 	if v.err == nil {
 		v.err = err
 	}
 	return code
 }
 
-// The signatures of file methods that only a View replaces (https://sqlite.org/c3ref/io_methods.html).
+// The signatures of file methods that only an Overlay replaces (https://sqlite.org/c3ref/io_methods.html).
 type (
 	lockMethod     = func(tls *libc.TLS, file uintptr, level int32) int32
 	reservedMethod = func(tls *libc.TLS, file, held uintptr) int32
 	traitMethod    = func(tls *libc.TLS, file uintptr) int32
 )
 
-// open initializes file as the database file of the view. Version 1 of the methods has no shared memory and no memory
+// open initializes file as the database file of the overlay. Version 1 of the methods has no shared memory and no memory
 // map.
-func (v *View) open(tls *libc.TLS, file uintptr) int32 {
+func (v *Overlay) open(tls *libc.TLS, file uintptr) int32 {
 	if v.table = alloc(tls, int(unsafe.Sizeof(lib.Tsqlite3_io_methods{}))); v.table == 0 {
 		return lib.SQLITE_NOMEM
 	}
@@ -132,7 +132,7 @@ func (v *View) open(tls *libc.TLS, file uintptr) int32 {
 	return lib.SQLITE_OK
 }
 
-func (v *View) closeFile(tls *libc.TLS, file uintptr) int32 {
+func (v *Overlay) closeFile(tls *libc.TLS, file uintptr) int32 {
 	at[lib.Tsqlite3_file](file).FpMethods = 0
 	release(tls, v.table)
 	v.table = 0
@@ -140,7 +140,7 @@ func (v *View) closeFile(tls *libc.TLS, file uintptr) int32 {
 }
 
 // read implements xRead. A read beyond the end returns zeros and a code that reports it.
-func (v *View) read(_ *libc.TLS, _, buffer uintptr, n int32, offset int64) int32 {
+func (v *Overlay) read(_ *libc.TLS, _, buffer uintptr, n int32, offset int64) int32 {
 	to := view(buffer, int(n))
 	if offset+int64(n) > v.size {
 		clear(to)
@@ -168,14 +168,14 @@ func (v *View) read(_ *libc.TLS, _, buffer uintptr, n int32, offset int64) int32
 }
 
 // The header of a database with a write-ahead log contains two version numbers
-// (https://sqlite.org/fileformat2.html#file_format_version_numbers). A view has no such log.
+// (https://sqlite.org/fileformat2.html#file_format_version_numbers). An overlay has no such log.
 const (
 	versionsOffset = 18
 	versionsLength = 2
 	noWAL          = 1
 )
 
-func (v *View) readBase(to []byte, start, within int64) error {
+func (v *Overlay) readBase(to []byte, start, within int64) error {
 	if err := v.base(to, start+within); err != nil {
 		return err
 	}
@@ -186,14 +186,14 @@ func (v *View) readBase(to []byte, start, within int64) error {
 }
 
 // write implements xWrite. SQLite writes whole pages.
-func (v *View) write(_ *libc.TLS, _, buffer uintptr, n int32, offset int64) int32 {
+func (v *Overlay) write(_ *libc.TLS, _, buffer uintptr, n int32, offset int64) int32 {
 	if int64(n) != v.pageSize || offset%v.pageSize != 0 {
 		return v.fail(lib.SQLITE_IOERR_WRITE, fmt.Errorf("writing %d bytes at %d: that is not a page", n, offset))
 	}
 	fileOffset, changed := v.offsets[offset]
 	if !changed {
 		if fileOffset = v.Written(); fileOffset+v.pageSize > v.limit {
-			return v.fail(lib.SQLITE_FULL, ErrViewFull)
+			return v.fail(lib.SQLITE_FULL, ErrOverlayFull)
 		}
 	}
 	if _, err := v.file.WriteAt(view(buffer, int(n)), fileOffset); err != nil {
@@ -205,27 +205,27 @@ func (v *View) write(_ *libc.TLS, _, buffer uintptr, n int32, offset int64) int3
 }
 
 // truncate implements xTruncate. Pages that are appended later do not come from the snapshot.
-func (v *View) truncate(_ *libc.TLS, _ uintptr, size int64) int32 {
+func (v *Overlay) truncate(_ *libc.TLS, _ uintptr, size int64) int32 {
 	v.size, v.snapshotSize = size, min(v.snapshotSize, size)
 	return lib.SQLITE_OK
 }
 
-func (v *View) fileSize(_ *libc.TLS, _, size uintptr) int32 {
+func (v *Overlay) fileSize(_ *libc.TLS, _, size uintptr) int32 {
 	*at[int64](size) = v.size
 	return lib.SQLITE_OK
 }
 
-// These methods have no effect, because a view has only one connection and is not durable.
-func (v *View) sync(*libc.TLS, uintptr, int32) int32 { return lib.SQLITE_OK }
-func (v *View) lock(*libc.TLS, uintptr, int32) int32 { return lib.SQLITE_OK }
-func (v *View) zero(*libc.TLS, uintptr) int32        { return 0 }
+// These methods have no effect, because an overlay has only one connection and is not durable.
+func (v *Overlay) sync(*libc.TLS, uintptr, int32) int32 { return lib.SQLITE_OK }
+func (v *Overlay) lock(*libc.TLS, uintptr, int32) int32 { return lib.SQLITE_OK }
+func (v *Overlay) zero(*libc.TLS, uintptr) int32        { return 0 }
 
-func (v *View) reserved(_ *libc.TLS, _, held uintptr) int32 {
+func (v *Overlay) reserved(_ *libc.TLS, _, held uintptr) int32 {
 	*at[int32](held) = 0
 	return lib.SQLITE_OK
 }
 
-func (v *View) control(*libc.TLS, uintptr, int32, uintptr) int32 { return lib.SQLITE_NOTFOUND }
+func (v *Overlay) control(*libc.TLS, uintptr, int32, uintptr) int32 { return lib.SQLITE_NOTFOUND }
 
 // Flush writes the changed pages of a transaction from memory to the file (https://sqlite.org/c3ref/db_cacheflush.html).
 func (c *Conn) Flush() error {
@@ -234,3 +234,30 @@ func (c *Conn) Flush() error {
 	}
 	return nil
 }
+
+// View is the former name of Overlay.
+//
+// Deprecated: Use [Overlay].
+type View = Overlay
+
+// ViewFile is the former name of OverlayFile.
+//
+// Deprecated: Use [OverlayFile].
+type ViewFile = OverlayFile
+
+// ErrViewFull is the former name of ErrOverlayFull.
+//
+// Deprecated: Use [ErrOverlayFull].
+var ErrViewFull = ErrOverlayFull
+
+// NewView calls NewOverlay.
+//
+// Deprecated: Use [NewOverlay].
+func NewView(snapshot *Conn, file OverlayFile, limit int64) (*Overlay, error) {
+	return NewOverlay(snapshot, file, limit)
+}
+
+// ViewOptions calls OverlayOptions.
+//
+// Deprecated: Use [OverlayOptions].
+func ViewOptions(clock *Clock, overlay *Overlay) Options { return OverlayOptions(clock, overlay) }

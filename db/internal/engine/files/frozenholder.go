@@ -9,23 +9,23 @@ import (
 var errReleased = fmt.Errorf("%w: the disk is full, and other work has needed the space of the pages that changed "+
 	"meanwhile (limit disk.reserve)", ErrBackupSpace)
 
-// Views is the Holder of the frozen views on a disk.
-type Views struct{ Disk *Disk }
+// FrozenHolder is the Holder of the frozen databases on a disk.
+type FrozenHolder struct{ Disk *Disk }
 
 // Spare implements Holder.
-func (v Views) Spare() (bytes int64) {
-	for key := range v.Disk.scratches.Range {
+func (h FrozenHolder) Spare() (bytes int64) {
+	for key := range h.Disk.scratches.Range {
 		bytes += key.(*Scratch).spare()
 	}
 	return bytes
 }
 
 // Release implements Holder. It ends the largest jobs first, so that few fail.
-func (v Views) Release(bytes int64) {
+func (h FrozenHolder) Release(bytes int64) {
 	for bytes > 0 {
 		var largest *Scratch
 		var most int64
-		for key := range v.Disk.scratches.Range {
+		for key := range h.Disk.scratches.Range {
 			if spare := key.(*Scratch).spare(); spare > most {
 				largest, most = key.(*Scratch), spare
 			}

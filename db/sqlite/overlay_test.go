@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// openView opens a private view of what snapshot sees, with a file of limited size.
-func openView(t *testing.T, snapshot *Conn, limit int64) (*View, *Conn) {
+// openOverlay opens an overlay of what snapshot sees, with a file of limited size.
+func openOverlay(t *testing.T, snapshot *Conn, limit int64) (*Overlay, *Conn) {
 	t.Helper()
 	file, err := os.Create(filepath.Join(t.TempDir(), "view"))
 	if err != nil {
@@ -16,12 +16,12 @@ func openView(t *testing.T, snapshot *Conn, limit int64) (*View, *Conn) {
 	}
 	t.Cleanup(func() { file.Close() })
 	mustExec(t, snapshot, "BEGIN")
-	view, err := NewView(snapshot, file, limit)
+	overlay, err := NewOverlay(snapshot, file, limit)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(view.Close)
-	return view, mustOpen(t, file.Name(), ViewOptions(NewClock(), view))
+	t.Cleanup(overlay.Close)
+	return overlay, mustOpen(t, file.Name(), OverlayOptions(NewClock(), overlay))
 }
 
 // valueOf returns the only value of a query as text.
@@ -38,7 +38,7 @@ func valueOf(t *testing.T, c *Conn, sql string) string {
 	return s.ColumnText(0)
 }
 
-// A view begins with the content of its snapshot and changes independently of the database.
+// An overlay begins with the content of its snapshot and changes independently of the database.
 func TestView(t *testing.T) {
 	path := tempFile(t)
 	writer := mustOpen(t, path, WriterOptions(NewClock()))
@@ -50,7 +50,7 @@ func TestView(t *testing.T) {
 	}
 	mustExec(t, writer, "UPDATE t SET a = 'newer' WHERE id = 7") // in the write-ahead log
 	snapshot := mustOpen(t, path, ReaderOptions())
-	view, c := openView(t, snapshot, 100<<20)
+	overlay, c := openOverlay(t, snapshot, 100<<20)
 	mustExec(t, writer, "DELETE FROM t")
 	mustExec(t, c, `BEGIN; UPDATE t SET a = a || '!' WHERE id % 2 = 1; DELETE FROM t WHERE id > 1900; DROP TABLE gone; PRAGMA incremental_vacuum;
 		CREATE INDEX t_a ON t(a); CREATE TABLE more(a); INSERT INTO more VALUES (zeroblob(3000000))`)
@@ -68,23 +68,23 @@ func TestView(t *testing.T) {
 	if err := c.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	if written := view.Written(); written < 3_000_000 || written > 6_000_000 || view.Err() != nil {
-		t.Errorf("the view has written %d bytes, %v", written, view.Err())
+	if written := overlay.Written(); written < 3_000_000 || written > 6_000_000 || overlay.Err() != nil {
+		t.Errorf("the overlay has written %d bytes, %v", written, overlay.Err())
 	}
 	if got := valueOf(t, writer, "SELECT count(*) FROM t") + valueOf(t, snapshot, "SELECT count(*) FROM t") + valueOf(t, writer, "SELECT count(*) FROM gone"); got != "020002" {
-		t.Errorf("rows outside of the view: %s", got)
+		t.Errorf("rows outside of the overlay: %s", got)
 	}
 }
 
-// A view that reaches the limit of its file ends the statement like a full disk, and says why.
+// An overlay that reaches the limit of its file ends the statement like a full disk, and says why.
 func TestViewIsLimited(t *testing.T) {
 	path := tempFile(t)
 	mustExec(t, mustOpen(t, path, WriterOptions(NewClock())), "CREATE TABLE t(a)")
-	view, c := openView(t, mustOpen(t, path, ReaderOptions()), 1<<20)
+	overlay, c := openOverlay(t, mustOpen(t, path, ReaderOptions()), 1<<20)
 	mustExec(t, c, "INSERT INTO t VALUES (zeroblob(500000))")
 	wantCode(t, "beyond the limit", c.Exec("INSERT INTO t VALUES (zeroblob(900000))"), CodeFull)
-	if !errors.Is(view.Err(), ErrViewFull) {
-		t.Errorf("the error of the view is %v", view.Err())
+	if !errors.Is(overlay.Err(), ErrOverlayFull) {
+		t.Errorf("the error of the overlay is %v", overlay.Err())
 	}
 }
 
