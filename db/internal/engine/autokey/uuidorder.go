@@ -78,7 +78,7 @@ func (k *Tracker) AfterRead(c Conn) Trees {
 // and they can be ahead of its time.
 func (k *Tracker) Commit(w *writer.Writer) {
 	if k.uuids.next != 0 {
-		w.WatchWrites().Raise(k.uuids.filled, k.uuids.next)
+		w.NoteUUIDs(k.uuids.filled, k.uuids.next)
 	}
 }
 

@@ -25,9 +25,9 @@ var (
 	traces = flag.String("traces", "", "a directory for the traces of TestInterleavings, to compare two commits")
 )
 
-// knownFaults names the checks that some seed must fail. The keys of a commit can be smaller than those of the commit
-// before it, a trigger can see a gap in the ids, and a transaction can read an outdated value of its own row.
-var knownFaults = []string{"ledger of UUIDs", "polling by UUIDs", "progress", "running total"}
+// knownFaults names the checks that some seed must fail. A trigger can see a gap in the ids, and a transaction can read
+// an outdated value of its own row.
+var knownFaults = []string{"progress", "running total"}
 
 // TestInterleavings interleaves transactions, single writes, the applier and faults. The commits must have the results
 // and the rows that plain SQLite has if it executes them one after the other. The leader and its clients check the rest.

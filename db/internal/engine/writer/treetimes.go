@@ -1,6 +1,10 @@
 package writer
 
-import "github.com/rsqld/rsqld/db/sqlite"
+import (
+	"time"
+
+	"github.com/rsqld/rsqld/db/sqlite"
+)
 
 // TreeTimes has a time for each table and index, by its root page. That of sqlite.AnyTree applies to all.
 type TreeTimes map[int32]int64
@@ -31,7 +35,28 @@ func (w *Writer) WatchWrites() TreeTimes {
 	return w.lastWrites
 }
 
-// noteWrite follows each statement of an entry after WatchWrites. Its values of uuid7() can run ahead of the clock.
+// UUIDHorizon returns a time whose values of uuid7() exceed those of all entries that this writer has executed, or 0.
+// The time of the last entry is not enough, because each value of a statement is one tick after the one before. No
+// result of an entry depends on it.
+func (w *Writer) UUIDHorizon() int64 {
+	const maxLead = int64(time.Minute) // a later time comes from a clock that has been set back since
+	if w.uuidHorizon > w.State.Time+maxLead {
+		return 0
+	}
+	return w.uuidHorizon
+}
+
+// NoteUUIDs records that an entry fills some trees with values of uuid7() from before a time.
+func (w *Writer) NoteUUIDs(roots []int32, next int64) {
+	w.uuidHorizon = max(w.UUIDHorizon(), next)
+	w.WatchWrites().Raise(roots, next)
+}
+
+// noteWrite records the time of a statement of an entry. Its values of uuid7() can run ahead of the clock.
 func (w *Writer) noteWrite(stmt *sqlite.Stmt) {
-	w.lastWrites.Raise(stmt.Filled(), max(w.State.Time, w.Conn.NextUUIDTime()))
+	next := w.Conn.NextUUIDTime()
+	w.uuidHorizon = max(w.UUIDHorizon(), next)
+	if w.lastWrites != nil {
+		w.lastWrites.Raise(stmt.Filled(), max(w.State.Time, next))
+	}
 }
