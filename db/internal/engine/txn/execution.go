@@ -238,7 +238,7 @@ func (e *execution) write() error {
 	}
 	e.setOutcome(got)
 	o.result = e.hash.ofWrite(w, got, err)
-	write := autokey.Write{SQL: e.step.GetStatement().Sql, Queries: e.statement.hasQuery}
+	write := autokey.Write{SQL: e.step.GetStatement().Sql, Queries: e.statement.queries(e.stmt)}
 	uuids, keyErr := t.keys.AfterWrite(t.keyCall(e.conn), e.stmt, write)
 	if keyErr != nil {
 		return &writer.FatalError{Err: keyErr}

@@ -25,9 +25,8 @@ var (
 	traces = flag.String("traces", "", "a directory for the traces of TestInterleavings, to compare two commits")
 )
 
-// knownFaults names the checks that some seed must fail. A trigger can see a gap in the ids, and a transaction can read
-// an outdated value of its own row.
-var knownFaults = []string{"progress", "running total"}
+// knownFaults names the checks that some seed must fail. A transaction can read an outdated value of its own row.
+var knownFaults = []string{"progress"}
 
 // TestInterleavings interleaves transactions, single writes, the applier and faults. The commits must have the results
 // and the rows that plain SQLite has if it executes them one after the other. The leader and its clients check the rest.

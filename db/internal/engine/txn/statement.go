@@ -1,6 +1,9 @@
 package txn
 
-import "github.com/rsqld/rsqld/db/sqltext"
+import (
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/sqltext"
+)
 
 // statement is all that the mechanisms of this package know from the text of a statement. What only its program shows,
 // such as its triggers, they ask of the compiled sqlite.Stmt.
@@ -37,15 +40,33 @@ func classify(text string) statement {
 	hasUpsert := false
 	scanner := sqltext.NewScanner(sqltext.Skip(text))
 	first := scanner.Next()
+	var previous sqltext.Token
 	for t := first; t.Kind != sqltext.End && t.Kind != sqltext.Semicolon; t = scanner.Next() {
-		switch {
-		case t.Is("select"):
+		if beginsQuery(previous, t) {
 			s.hasQuery = true
-		case t.Is("on"):
+		}
+		if t.Is("on") {
 			hasUpsert = true
 		}
+		previous = t
 	}
 	hasModifier := head.Modifier != sqltext.Token{}
 	s.onlyAddsRows = first.Is("insert") && !hasModifier && !s.hasQuery && !hasUpsert
 	return s
 }
+
+// beginsQuery reports whether a token of a write begins to read a table: in a SELECT, in the FROM clause of an UPDATE,
+// or as the table in "x IN table".
+func beginsQuery(previous, t sqltext.Token) bool {
+	switch {
+	case t.Is("select"):
+		return true
+	case t.Is("from"):
+		return !previous.Is("delete", "distinct")
+	}
+	return previous.Is("in") && t.Text != "("
+}
+
+// queries reports whether a write may read other rows than those which it changes, apart from checking their keys. stmt
+// is the statement after its compilation.
+func (s statement) queries(stmt *sqlite.Stmt) bool { return s.hasQuery || stmt.HasTriggers() }
