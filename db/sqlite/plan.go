@@ -183,8 +183,8 @@ func (c *Conn) hasSamples() bool {
 	return false
 }
 
-// clockReads returns how often SQLite has read the Clock, and 0 for a connection that uses the wall clock.
-func (c *Conn) clockReads() uint64 {
+// ClockReads returns how often SQLite has read the Clock, and 0 for a connection that uses the wall clock.
+func (c *Conn) ClockReads() uint64 {
 	if !c.watched() {
 		return 0
 	}

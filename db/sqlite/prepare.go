@@ -83,12 +83,12 @@ func (c *Conn) cached(key cacheKey) (*Stmt, string, error) {
 	if s := c.cache.acquire(key, c.SchemaStamp()); s != nil {
 		return s, s.tail, nil
 	}
-	reads := c.clockReads()
+	reads := c.ClockReads()
 	s, tail, err := c.prepare(key.sql, key.internal, lib.SQLITE_PREPARE_PERSISTENT)
 	if s != nil && len(key.sql) <= maxCachedSQL {
 		// The planner compares the time with the samples of ANALYZE. Such a plan holds only for this time: a replica
 		// that compiles the statement later may choose another index, and then finds the rows in another order.
-		s.key, s.cacheable, s.tail = key, c.clockReads() == reads, tail
+		s.key, s.cacheable, s.tail = key, c.ClockReads() == reads, tail
 		if c.reusesPlans() {
 			s.managePlan()
 		} else if c.isolation.on {

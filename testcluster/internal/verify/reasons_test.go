@@ -7,6 +7,7 @@ package verify
 type reason struct{ pkg, names, why string }
 
 var reasons = []reason{
+	{"db/sqlite", "Conn.ClockReads", "a replay stores another time only if the write has read the clock"},
 	{"db/sqlite", "Overlay OverlayFile ErrOverlayFull NewOverlay OverlayOptions",
 		"the word view is left to SQL and to concurrent transactions"},
 }

@@ -57,6 +57,9 @@ func (k *Tracker) UUIDTime(now int64) int64 {
 	return 0
 }
 
+// KeepsUUIDs reports whether the client is known to have seen a value, so that no replay moves any.
+func (k *Tracker) KeepsUUIDs() bool { return k.uuids.areKept }
+
 // Advance makes the values of later statements exceed those of the statement that has just run.
 func (k *Tracker) Advance(w *writer.Writer) {
 	if w.Follows(model.KeptUUIDs) {

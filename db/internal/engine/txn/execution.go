@@ -224,6 +224,7 @@ func (e *execution) write() error {
 	o := e.describeWrite()
 	t.beginWrite(o.Executed)
 	defer t.endWrite(e.conn)
+	clockReads := w.Conn.ClockReads()
 	var storeErr error // an error of storing rows must not end a recorded statement
 	got, err := w.Step(e.stmt, func() error {
 		return model.Drain(e.stmt, func() error {
@@ -245,6 +246,10 @@ func (e *execution) write() error {
 	}
 	o.UUIDs = uuids
 	t.record(o)
+	usesTime := w.Conn.ClockReads() != clockReads || w.Conn.NextUUIDTime() != 0
+	if usesTime || write.Queries {
+		t.derived |= o.trees.written
+	}
 	if err == nil && storeErr != nil {
 		// SQLite cannot undo the statement alone, and its client must not commit changes whose rows it has lost.
 		return &writer.FatalError{Err: fmt.Errorf("keeping the rows of a write: %w", storeErr)}

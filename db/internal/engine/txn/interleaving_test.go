@@ -3,7 +3,6 @@ package txn_test
 import (
 	"flag"
 	"fmt"
-	"maps"
 	"math"
 	"math/rand/v2"
 	"os"
@@ -25,9 +24,6 @@ var (
 	traces = flag.String("traces", "", "a directory for the traces of TestInterleavings, to compare two commits")
 )
 
-// knownFaults names the checks that some seed must fail. A transaction can read an outdated value of its own row.
-var knownFaults = []string{"progress"}
-
 // TestInterleavings interleaves transactions, single writes, the applier and faults. The commits must have the results
 // and the rows that plain SQLite has if it executes them one after the other. The leader and its clients check the rest.
 func TestInterleavings(t *testing.T) {
@@ -38,24 +34,10 @@ func TestInterleavings(t *testing.T) {
 			count = 81
 		}
 	}
-	found := make(map[string]int)
 	for n := *seed; n < *seed+count; n++ {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				s := newScheduler(t, n)
-				s.report = func(check, failure string) {
-					found[check]++
-					if !slices.Contains(knownFaults, check) {
-						t.Errorf("%s: %s", check, failure)
-					}
-				}
-				s.run(n)
-			})
+			synctest.Test(t, func(t *testing.T) { newScheduler(t, n).run(n) })
 		})
-	}
-	t.Log(found)
-	if got := slices.Sorted(maps.Keys(found)); !slices.Equal(got, knownFaults) {
-		t.Errorf("the checks %q have failed, want %q", got, knownFaults)
 	}
 }
 

@@ -40,8 +40,6 @@ type leader struct {
 	events int
 	// checksum covers the encodings of all proposals.
 	checksum uint32
-	// report receives the failures of named checks.
-	report func(check, failure string)
 }
 
 // proposal is a pending entry.
@@ -57,11 +55,13 @@ type proposal struct {
 
 func newLeader(t *testing.T, version uint32, schema string, seed uint64) *leader {
 	l := &leader{database: openEmpty(t, version), seeds: rand.New(rand.NewPCG(seed, 1))}
-	l.report = func(check, failure string) { t.Errorf("%s: %s", check, failure) }
 	l.script(schema)
 	txn.CheckSkips(l.Manager, func(sql string) { t.Errorf("the skipped read %q has another result", sql) })
 	return l
 }
+
+// report fails the test in the name of a check.
+func (l *leader) report(check, failure string) { l.t.Errorf("%s: %s", check, failure) }
 
 // holder returns the open transaction that keeps the write lock, or nil.
 func (l *leader) holder() *client {

@@ -16,6 +16,9 @@ type recording struct {
 	bytes      int
 	savepoints savepoints
 	readSet    readSet
+	// derived has a bit for each tree in which a write has stored the time, or values from other rows. A replay can store
+	// other values there, although nobody else has changed a page of that tree.
+	derived uint64
 }
 
 // checkSize returns an error if the entry has no room for a step.

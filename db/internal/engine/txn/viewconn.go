@@ -13,6 +13,9 @@ import (
 
 // The result of a statement on a view counts only if the writer would have given the same one. Serializability does not
 // need this, because the commit validates all results. But each outdated result would be a further conflict.
+//
+// The writer could give another result for two reasons. Others have changed a page that the statement has fetched. Or
+// the statement shows a row of its own transaction, which a replay would fill differently (recording.derived).
 
 // Views take no turns to compute and cannot spill, so they do only small work. maxViewSteps and maxViewTime bound one
 // call, and maxViewBytes the changed pages.
@@ -31,7 +34,8 @@ type viewConn struct {
 	// isVirtual reports that the statement uses a virtual table. These have caches, so its pages do not show all that it
 	// has read.
 	isVirtual bool
-	// rowBytes is the size of its result.
+	// shown has a bit for each tree from which its rows may come, and rowBytes is their size.
+	shown    uint64
 	rowBytes int
 }
 
@@ -108,7 +112,7 @@ func (c *viewConn) run(ctx context.Context, f callFunc) error {
 	err := cmp.Or(f(ctx, c), model.OfEnvironment(w.Conn.TakeRefusal()))
 	endTracking()
 	if err == nil {
-		err = c.checkResult()
+		err = c.checkResult(before.derived)
 	}
 	if err != nil {
 		t.recording = before
@@ -121,11 +125,14 @@ func (c *viewConn) run(ctx context.Context, f callFunc) error {
 }
 
 // checkResult returns an error if the writer might treat the statement that has just succeeded differently.
-func (c *viewConn) checkResult() error {
+// derived is that of the statements before it.
+func (c *viewConn) checkResult(derived uint64) error {
 	t, w := c.t, c.view.w
 	switch {
 	case c.isVirtual, t.mustKeepLock(w), w.Conn.Footprint().Changed > maxViewBytes:
 		return errUnsuited
+	case c.shown&derived != 0:
+		return errNeedsWriter
 	case w.Conn.NextUUIDTime() != 0 && !t.m.watchesWrites.Load():
 		return errNeedsWriter // it must record the entries that follow the first value
 	}
@@ -163,6 +170,9 @@ func (c *viewConn) noteRow(bytes int) { c.rowBytes += bytes }
 func (c *viewConn) noteStatement(stmt *sqlite.Stmt, s statement) {
 	used, _ := stmt.Trees()
 	c.isVirtual = used == math.MaxUint64
+	if s.showsStoredRows(stmt) {
+		c.shown = used
+	}
 	// Each insert of others changes the last page of its table, and so would drive this one from its view.
 	if s.onlyAddsRows {
 		stmt.TrackOnlyLookups()
