@@ -17,6 +17,9 @@ type base struct {
 	lockedTime int64
 	// isMixed reports that a shortcut has added a result from another state, so that no state may explain all of them.
 	isMixed bool
+	// hasLeft reports that a replay has begun on another state, and may have postponed the statements. The loss of a
+	// pending entry can bring this state back, but not their times.
+	hasLeft bool
 }
 
 type place uint8
@@ -35,6 +38,13 @@ func (b *base) isState(h *Hold) bool {
 	return b.place == onWriter && b.chain == h.writer.State.Chain.Hash
 }
 
+// beginReplay records that statements are about to run again on the speculative state.
+func (b *base) beginReplay(h *Hold) {
+	if !b.isState(h) {
+		b.hasLeft = true
+	}
+}
+
 // moveToWriter records that all results are right on the speculative state.
 func (b *base) moveToWriter(h *Hold) {
 	b.place = onWriter
@@ -42,6 +52,7 @@ func (b *base) moveToWriter(h *Hold) {
 	b.entry = last(h.speculation.entries)
 	b.lockedTime = h.speculation.lockedTime
 	b.isMixed = false
+	b.hasLeft = false
 }
 
 // moveToView records that all results are right on a snapshot, which contains only applied entries.

@@ -34,7 +34,7 @@ func (t *Transaction) replayOnWriter(h *Hold) error {
 	switch {
 	case !t.base.isSet():
 		t.setSchema(h.schema(), h.writer)
-	case isSameState && !isOverdue && !t.base.isMixed:
+	case isSameState && !isOverdue && !t.base.isMixed && !t.base.hasLeft:
 		err = p.restoreWrites()
 	case isSameState:
 		err = p.validate(earliest)
@@ -45,6 +45,7 @@ func (t *Transaction) replayOnWriter(h *Hold) error {
 	case t.keys.HasLostID():
 		err = &conflict.Conflict{Subject: "the next id"}
 	default:
+		t.base.beginReplay(h)
 		err = p.validate(earliest)
 	}
 	if err == nil {
