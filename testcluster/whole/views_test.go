@@ -43,17 +43,24 @@ func TestLongTransactionsOverlap(t *testing.T) {
 			if got, err := admin.outcome("select sum(n) from pot"); got != fmt.Sprint(writes) {
 				c.Errorf("%v: the sum is %s, %v, want %d", level, got, err, writes)
 			}
-			var executions, locks float64
+			var executions, locks, views, misses float64
 			for _, family := range c.Leader().db.Metrics() {
 				switch family.Name {
 				case "rsqld_transaction_executions_total":
 					executions = family.Values[1].Number
+				case "rsqld_transaction_views":
+					views = family.Values[0].Number
+				case "rsqld_transaction_view_misses_total":
+					misses = family.Values[0].Number
 				case "rsqld_write_wait_seconds":
 					locks = float64(family.Values[0].Distribution.Count)
 				}
 			}
 			if executions < writes || executions > 8*writes || locks > writes {
 				c.Errorf("%v: %d increments took %v locks and %v executions", level, writes, locks, executions)
+			}
+			if views < 1 || views > clients || misses < 1 { // all transactions change the row 200
+				c.Errorf("%v: %v views are open, and had %v misses", level, views, misses)
 			}
 		})
 	}

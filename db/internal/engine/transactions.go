@@ -9,6 +9,9 @@ import (
 // Transactions returns the owner of the writer. It is for the internal packages of rsqld.
 func (e *Engine) Transactions() *txn.Manager { return e.txns }
 
+// OpenViews returns the number of open views of transactions, in all databases of the node.
+func (e *Engine) OpenViews() int64 { return e.views.Used() }
+
 // Begin begins a transaction of a session that keeps the lock. It returns ErrTransactionOpen if another one does. Other
 // errors are errors of the environment.
 func (e *Engine) Begin(v model.SessionValues, first txn.StepOptions) (*txn.Transaction, error) {

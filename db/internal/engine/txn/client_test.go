@@ -268,6 +268,8 @@ func (c *client) describe(outcome string) string {
 	reads, writes := c.counts.Reads.Executed.Load(), c.counts.Writes.Executed.Load()
 	note(reads > 0, "reads=%d", reads)
 	note(writes > 0, "writes=%d", writes)
+	misses := c.counts.ViewMisses.Load()
+	note(misses > 0, "misses=%d", misses)
 	isOpen := c.Err() == nil
 	note(txn.IsOnView(c.Transaction), "view")
 	note(isOpen && !c.IsValidated(), "shortcut")

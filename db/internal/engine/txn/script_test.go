@@ -38,6 +38,7 @@ import (
 //
 // A result is followed by the numbers of reads and writes that the leader has executed for it, and by these words:
 //
+//	misses       so many executions on a view were taken back
 //	view         the statements of the transaction are on a view
 //	shortcut     its results are not validated, because of a shortcut
 //	keeps-lock   it keeps the write lock

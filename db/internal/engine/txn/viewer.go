@@ -160,6 +160,9 @@ func (v *viewer) attempt(ctx context.Context, f callFunc) (counts bool, err erro
 	c := &viewConn{t: t, view: taken, summary: s}
 	err = c.call(ctx, isNew, f)
 	returned = true
+	if err != nil {
+		t.counts.ViewMisses.Add(1)
+	}
 	return err == nil, err
 }
 
