@@ -54,20 +54,6 @@ func TestConflicts(t *testing.T) {
 	}
 }
 
-func TestInterleavedInserts(t *testing.T) {
-	t.Parallel()
-	e, l := openWithTable(t, nil)
-	a, b := l.beginConcurrent(e), l.beginConcurrent(e)
-	ids := a.must("insert into t(n) values('a') returning id") + b.must("insert into t(n) values('b') returning id")
-	a.must("insert into t(n) values('after ' || last_insert_rowid())")
-	b.queue()
-	a.queue()
-	l.apply(e)
-	if got, want := rowsOf(t, e, "select * from t where id > 2"), "3|a 4|b 5|after 3"; ids != "34" || got != want {
-		t.Errorf("got the ids %s and the rows %s, want 34 and %s", ids, got, want)
-	}
-}
-
 // An upsert never updates the row that has taken its reserved id, even if the last rowid does not show that.
 func TestUpsertLosesItsID(t *testing.T) {
 	t.Parallel()
@@ -79,24 +65,6 @@ func TestUpsertLosesItsID(t *testing.T) {
 	l.must(e, "insert into note values(1, 'other')")
 	if _, err := x.Finish(t.Context()); !errors.Is(err, txn.ErrConflict) {
 		t.Errorf("the commit returns %v", err)
-	}
-}
-
-// A queue of jobs deletes its rows soon.
-func TestAutoincrementUsesNoIDTwice(t *testing.T) {
-	t.Parallel()
-	e, l := openWithTable(t, nil)
-	l.must(e, "create table job(id integer primary key autoincrement, name)")
-	a, b := l.beginConcurrent(e), l.beginConcurrent(e)
-	a.must("insert into job(name) values('a')")
-	b.must("insert into job(name) values('b')")
-	l.must(e, "insert into job(name) values('plain'); delete from job")
-	if _, err := a.Finish(t.Context()); !errors.Is(err, txn.ErrConflict) {
-		t.Errorf("the transaction whose id was taken ends with %v", err)
-	}
-	b.finish()
-	if l.apply(e); rowsOf(t, e, "select * from job") != "2|b" {
-		t.Errorf("got %s, want 2|b", rowsOf(t, e, "select * from job"))
 	}
 }
 

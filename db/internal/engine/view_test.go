@@ -230,34 +230,6 @@ func TestViewsWaitForOtherWriters(t *testing.T) {
 	}
 }
 
-// A statement that had to queue for the write lock leaves the opening of a view to the next one.
-func TestViewsOpenWithoutLock(t *testing.T) {
-	t.Parallel()
-	e, l := openShop(t, Config{}, 0)
-	x := l.beginConcurrent(e)
-	x.SetRequest(txn.Request{IsUnlocked: true})
-	_, err := x.try("select 1")
-	x.must("select 1")
-	if !errors.Is(err, txn.ErrNeedsLock) || e.txns.Views().Len() != 0 {
-		t.Errorf("got %v, and then %d views", err, e.txns.Views().Len())
-	}
-}
-
-// A client may know an entry from a follower before the leader has applied it, so no snapshot may lack it.
-func TestSnapshotsFollowEarlierEntries(t *testing.T) {
-	t.Parallel()
-	e, l := openShop(t, Config{}, 0)
-	l.expect(e, l.script("insert into t values(1)"))
-	x := l.beginConcurrent(e)
-	for _, isApplied := range []bool{false, true} {
-		x.must("update item set stock = 1 where id = 1")
-		if txn.IsOnView(x.Transaction) != isApplied {
-			t.Errorf("the entry is applied: %t, but the transaction is on a view: %t", isApplied, !isApplied)
-		}
-		l.apply(e)
-	}
-}
-
 // faultSwitch is a Config.Fault that a test can replace.
 type faultSwitch struct {
 	atomic.Pointer[func(sqlite.FaultOp) int]

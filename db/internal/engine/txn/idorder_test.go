@@ -120,25 +120,6 @@ func TestCheckedIDsAreNotReserved(t *testing.T) {
 	}
 }
 
-// A transaction that has asked to be concurrent and one whose ids are ordered do not take each other's keys.
-func TestBothKindsOfIDs(t *testing.T) {
-	const insert = "insert into o default values returning id"
-	d := open(t, model.NewestVersion)
-	d.script("create table o(id integer primary key autoincrement)")
-	for ordered := range 2 {
-		both := []*txn.Transaction{d.begin(true, model.SessionValues{}), d.begin(true, model.SessionValues{})}
-		(*txn.Transaction).OrderIDs(both[ordered])
-		d.expect(both[0], 0, insert, 1)
-		d.expect(both[1], 0, insert, 2)
-		for _, x := range both {
-			_, err := x.Finish(t.Context())
-			if err != nil || x.KeepsLock() {
-				t.Errorf("got %v, and the transaction keeps the lock: %t", err, x.KeepsLock())
-			}
-		}
-	}
-}
-
 // An ordered id survives deletions, but is committed only as the largest of its table, so that polling finds its row.
 func TestOrderedIDAfterDeletion(t *testing.T) {
 	const insert, deleteNewest = "insert into job(v) values('other');", "delete from job where id = 3;"

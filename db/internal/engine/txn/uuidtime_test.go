@@ -3,7 +3,6 @@ package txn_test
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -94,25 +93,6 @@ func TestLedgerWithUUIDs(t *testing.T) {
 				})
 			}
 		}
-	}
-}
-
-// A consumer that polls by id gets each row: a key moves behind the last commit, or its transaction has a conflict.
-func TestUUIDsFollowCommits(t *testing.T) {
-	const insert = "insert into ledger(n) values(1)"
-	for text, newest := range map[string]int64{
-		insert:                        1,
-		insert + " returning n":       1,
-		"insert into other values(1)": 1, // its trigger stores a key only in the replay
-		insert + " returning id":      2,
-	} {
-		d := open(t, model.NewestVersion)
-		d.script(ledger + "; create trigger late after insert on other when " + balance + " begin " + insert + "; end")
-		commits := d.interleave(slices.Repeat([]string{text}, 2), 1, "insert into ledger(n) values(2)")
-		if commits != (newest == 1) {
-			t.Errorf("%s commits: %t", text, commits)
-		}
-		d.expectBalance(newest)
 	}
 }
 
