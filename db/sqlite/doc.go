@@ -1,4 +1,4 @@
-// Package sqlite, which is for rsqld's own use, is a thin binding for modernc.org/sqlite/lib, which is SQLite
+// Package sqlite, which is for rsqld's own use, is a binding for modernc.org/sqlite/lib, which is SQLite
 // translated to Go. No other package of the program imports that library.
 //
 // # Model
@@ -30,6 +30,12 @@
 // Some of this depends on undocumented behavior of SQLite. [Library.SelfTest] checks it. [Library.Fingerprint] is a hash
 // of what could still differ between nodes, and [Effects] show whether it has differed in a statement.
 //
+// # Private fields
+//
+// Where SQLite has no API, the package reads and writes fields of SQLite's own structures. A private transaction
+// (private.go) even tells its pager that it has the write lock. docs/contributing/private-fields.md lists each field
+// that is written, with its test.
+//
 // # Versions
 //
 // A program can contain several versions of SQLite. A [Library] is one of them, and Options.Library selects the one of a
@@ -60,7 +66,7 @@
 //
 // # What it does not do
 //
-// Apart from its [Options] it applies no policy. The program uses three sets of options: [WriterOptions],
-// [ReaderOptions] and [CheckpointOptions]. The package does not retry, pool connections or convert values.
-// It does not detect concurrent use of a connection; the race detector does.
+// Apart from its [Options] it applies no policy. The program uses five sets of options: [WriterOptions],
+// [ReaderOptions], [CheckpointOptions], [PrivateOptions] and [OverlayOptions]. The package does not retry, pool
+// connections or convert values. It does not detect concurrent use of a connection; the race detector does.
 package sqlite

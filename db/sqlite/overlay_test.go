@@ -39,7 +39,7 @@ func valueOf(t *testing.T, c *Conn, sql string) string {
 }
 
 // An overlay begins with the content of its snapshot and changes independently of the database.
-func TestView(t *testing.T) {
+func TestOverlay(t *testing.T) {
 	path := tempFile(t)
 	writer := mustOpen(t, path, WriterOptions(NewClock()))
 	mustExec(t, writer, `CREATE TABLE t(id INTEGER PRIMARY KEY, a); CREATE TABLE gone(a);
@@ -77,7 +77,7 @@ func TestView(t *testing.T) {
 }
 
 // An overlay that reaches the limit of its file ends the statement like a full disk, and says why.
-func TestViewIsLimited(t *testing.T) {
+func TestOverlayIsLimited(t *testing.T) {
 	path := tempFile(t)
 	mustExec(t, mustOpen(t, path, WriterOptions(NewClock())), "CREATE TABLE t(a)")
 	overlay, c := openOverlay(t, mustOpen(t, path, ReaderOptions()), 1<<20)
