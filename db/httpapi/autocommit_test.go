@@ -25,8 +25,10 @@ func atNodeAndProxy(t *testing.T, o whole.Options, test func(*whole.Cluster, *ap
 	}
 }
 
-func leaderAPI(c *whole.Cluster) *httpapi.API {
-	api, err := httpapi.New(c.Leader().DB(), httpapi.Options{})
+func leaderAPI(c *whole.Cluster) *httpapi.API { return nodeAPI(c, c.Leader()) }
+
+func nodeAPI(c *whole.Cluster, n *whole.Node) *httpapi.API {
+	api, err := httpapi.New(n.DB(), httpapi.Options{})
 	if err != nil {
 		c.Fatal(err)
 	}

@@ -121,6 +121,8 @@ type sequence struct {
 	// errors counts the failed writes in that time.
 	hasFailedCommit bool
 	errors          int
+	// loss is the fault that has ended the transaction in the cluster, until the program tries to end it too.
+	loss string
 	// pending contains the rows of the open transaction, and stored those that must be in the table.
 	pending, stored []int64
 	trace           []string
@@ -142,6 +144,9 @@ func (s *sequence) begin(fault string, other *application) {
 	}
 	s.run(writeRow)
 	s.trace = append(s.trace, "fault: "+fault)
+	if fault == "idle" || fault == "gone" {
+		s.loss = fault
+	}
 	switch fault {
 	case "conflict", "idle":
 		other.must("insert into u(parent) values(1)")
@@ -168,6 +173,7 @@ func (s *sequence) run(statement string) {
 	sql := strings.Replace(statement, "ROW", fmt.Sprint(row), 1)
 	code := clientForms[s.form](&s.libsqlClient, sql)
 	s.trace = append(s.trace, fmt.Sprintf("%s => %s (open: %t)", sql, code, s.isOpen))
+	s.checkLoss(sql, code)
 	switch begins := strings.HasPrefix(sql, "begin") || strings.HasPrefix(sql, "savepoint"); {
 	case begins && code == "":
 		s.hasBegun, s.hasFailedCommit, s.pending = true, false, nil
@@ -200,6 +206,27 @@ func (s *sequence) run(statement string) {
 	case fmt.Sprint(got) != fmt.Sprint(s.stored):
 		s.violate("a successful write is neither stored nor in an open transaction")
 	}
+}
+
+// checkLoss checks that a statement of a lost transaction fails with a code for which programs retry the transaction.
+func (s *sequence) checkLoss(sql, code string) {
+	switch {
+	case s.loss == "":
+	case s.loss == "gone" && sql == "commit" && code == "OUTCOME_UNKNOWN": // it may repeat a successful one
+		s.loss = ""
+	case sql == "rollback", sql == "begin" && code == "":
+		s.loss = ""
+	case sql == "begin": // the error may be that a transaction is open
+	case !isRetryable(code):
+		s.violate("a lost transaction is not reported with a retryable code")
+	case sql == "commit":
+		s.loss = ""
+	}
+}
+
+// isRetryable reports whether the loop in the manual repeats a transaction after an error with a code.
+func isRetryable(code string) bool {
+	return code == "SQLITE_BUSY" || code == "NO_QUORUM" || code == "SHUTTING_DOWN"
 }
 
 func (s *sequence) violate(rule string) {

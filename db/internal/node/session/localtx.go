@@ -39,6 +39,10 @@ func (t *localTx) prepare(ctx context.Context, id uint64, text string) *sqlpb.Se
 	if !checked {
 		return t.session.prepareOutside(ctx, id, text)
 	}
+	if err := t.tx.Err(); err != nil && failed != nil {
+		// The text is not at fault. A client that took the loss for an SQL error would skip the statement and commit.
+		failed = mustRollBack(store.AfterRollbackError(err))
+	}
 	return t.session.Answer(id)(description(first), failed)
 }
 
