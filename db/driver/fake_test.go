@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/proto"
@@ -43,6 +44,7 @@ type fakeNode struct {
 	down     bool               // dialling fails
 	silent   bool               // dialling works, but no session is opened
 	hanging  bool               // dialling does not return before its context ends
+	dialTime time.Duration      // dialling takes this long
 	ready    *bool              // what all nodes report about it
 	old      bool               // it ignores the database in a hello
 	epoch    string             // epoch of the cluster
@@ -136,8 +138,13 @@ func (f *fakeCluster) dial(ctx context.Context, address string) (Stream, error) 
 	}
 	n := f.nodes[i]
 	n.dials++
-	down, hanging := n.down, n.hanging
+	down, hanging, dialTime := n.down, n.hanging, n.dialTime
 	f.mu.Unlock()
+	if dialTime > 0 {
+		if err := sleep(ctx, dialTime); err != nil {
+			return nil, err
+		}
+	}
 	if hanging {
 		<-ctx.Done()
 		return nil, ctx.Err()

@@ -152,10 +152,18 @@ func (c *Conn) rebalance(ctx context.Context) {
 			routes.release(reserved)
 		}
 	case !c.belongsAtLeader():
-		if address := routes.home(c.position(), c.chosenAt); address != "" {
+		if address := routes.home(c.position(), c.chosenAt); address != "" && c.isNear(address) {
 			c.moveWithin(ctx, c.toFollow(address), []string{address})
 		}
 	}
+}
+
+// isNear reports whether an address connects before the node of this session would overtake it in a search. A search
+// takes an overtaken address for lost, so one that is only distant also seems to have recovered after its probes. The
+// shortest times decide, because a node may answer slowly while it recovers.
+func (c *Conn) isNear(address string) bool {
+	streams := c.connector.streams
+	return streams.shortestDial(address) < streams.shortestDial(c.address)+Stagger
 }
 
 // avoid keeps sessions away from the node of this one until a probe finds it ready.

@@ -221,6 +221,60 @@ func TestReturnToFirstAddress(t *testing.T) {
 	})
 }
 
+// nodeAfterUse takes a session from its pool for a read, again and again for a time, and returns its last node.
+func nodeAfterUse(t *testing.T, c *Conn, span time.Duration) uint64 {
+	t.Helper()
+	for begun := time.Now(); time.Since(begun) < span; time.Sleep(100 * time.Millisecond) {
+		if err := c.ResetSession(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		run(t, c, "select 1")
+	}
+	return c.Node()
+}
+
+// TestNoReturnToDistantAddress proves that a pooled session stays at the node that has overtaken the first address.
+func TestNoReturnToDistantAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake(3)
+		f.nodes[0].dialTime = Stagger + 70*time.Millisecond
+		c := f.open(t, Config{Addresses: []string{"n1:1", "n2:1"}})
+		if node := nodeAfterUse(t, c, 10*time.Minute); node != 2 {
+			t.Errorf("the session has moved to node %d", node)
+		}
+	})
+}
+
+// TestReturnToNearAddress proves that a pooled session returns to the first address if a new session would begin there.
+func TestReturnToNearAddress(t *testing.T) {
+	for name, dial := range map[string]struct{ before, after, others time.Duration }{
+		"it is farther than the others": {Stagger / 2, Stagger / 2, 0},
+		"all nodes are distant":         {2 * Stagger, 2 * Stagger, 2 * Stagger},
+		"it answers its probes slowly":  {0, 2 * Stagger, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFake(3)
+			home := f.nodes[0]
+			home.dialTime = dial.before
+			for _, other := range f.nodes[1:] {
+				other.dialTime = dial.others
+			}
+			c := f.open(t, Config{Addresses: []string{"n1:1", "n2:1"}})
+			home.kill()
+			if nodeAfterUse(t, c, time.Second) == home.id {
+				t.Fatalf("%s: the session has not left", name)
+			}
+			f.set(func() {
+				home.down = false
+				home.dialTime = dial.after
+			})
+			if node := nodeAfterUse(t, c, 15*time.Second); node != home.id {
+				t.Errorf("%s: the session stays at node %d", name, node)
+			}
+		})
+	}
+}
+
 // TestReturnAfterMissedDeadline proves that a session stays away for minutes from a node whose pause has cost it an
 // error. A short deadline that is met does not delay the return.
 func TestReturnAfterMissedDeadline(t *testing.T) {

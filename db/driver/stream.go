@@ -51,14 +51,17 @@ type streams struct {
 
 	mu   sync.Mutex          // guards the fields below
 	open map[Stream]struct{} // nil after close
-	// dialTimes contains the duration of the newest successful attempt for each address.
-	dialTimes map[string]time.Duration
+	// dialTimes has an element for each address that was reached.
+	dialTimes map[string]dialTimes
 }
+
+// dialTimes are durations of the successful attempts to connect to an address.
+type dialTimes struct{ newest, shortest time.Duration }
 
 func newStreams(dial dialer) *streams {
 	ctx, stop := context.WithCancel(context.Background())
 	return &streams{
-		dial: dial, ctx: ctx, stop: stop, open: make(map[Stream]struct{}), dialTimes: make(map[string]time.Duration),
+		dial: dial, ctx: ctx, stop: stop, open: make(map[Stream]struct{}), dialTimes: make(map[string]dialTimes),
 	}
 }
 
@@ -81,7 +84,13 @@ func (s *streams) connect(ctx context.Context, address string) (Stream, error) {
 		stream.Close()
 		return nil, ErrClosed
 	}
-	s.open[stream], s.dialTimes[address] = struct{}{}, time.Since(begun)
+	s.open[stream] = struct{}{}
+	took := time.Since(begun)
+	times := dialTimes{newest: took, shortest: took}
+	if earlier, wasReached := s.dialTimes[address]; wasReached {
+		times.shortest = min(took, earlier.shortest)
+	}
+	s.dialTimes[address] = times
 	return stream, nil
 }
 
@@ -89,8 +98,15 @@ func (s *streams) connect(ctx context.Context, address string) (Stream, error) {
 func (s *streams) dialTime(address string) (took time.Duration, wasReached bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	took, wasReached = s.dialTimes[address]
-	return took, wasReached
+	times, wasReached := s.dialTimes[address]
+	return times.newest, wasReached
+}
+
+// shortestDial returns the shortest time that it has taken to connect to an address, or zero if that never succeeded.
+func (s *streams) shortestDial(address string) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.dialTimes[address].shortest
 }
 
 // end closes a stream.
