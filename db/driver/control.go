@@ -98,7 +98,7 @@ func (c *Conn) empty() *Results {
 }
 
 // sequence executes the parts of a text one after the other, up to the first error, and keeps the results in memory.
-// An outage rolls back a transaction that the text has begun, and if isStrict is set, any error does.
+// After an error, a transaction that the text has begun is rolled back if isStrict is set or if it is abandoned.
 func (c *Conn) sequence(ctx context.Context, parts []Request, isStrict bool) (*Results, error) {
 	all := &Results{call: &call{conn: c}, buffered: true}
 	begin := -1 // the part that has begun the open transaction
@@ -116,8 +116,8 @@ func (c *Conn) sequence(ctx context.Context, parts []Request, isStrict bool) (*R
 			break
 		}
 	}
-	isAbandoned := IsOutage(all.failure) || isStrict && all.failure != nil
-	if begin >= 0 && c.tx.Exists() && isAbandoned { // the next user of a pool would join it
+	isLeftOpen := all.failure != nil && begin >= 0 && c.tx.Exists()
+	if isLeftOpen && (isStrict || c.isAbandoned(parts[begin:], all.failure)) { // the next user of a pool would join it
 		c.journal.end()
 		_ = c.Rollback(ctx) // it always ends the transaction, and the caller receives the error of the text
 		if begin == 0 {     // nothing of the text remains
@@ -131,6 +131,33 @@ func (c *Conn) sequence(ctx context.Context, parts []Request, isStrict bool) (*R
 		return nil, all.failure
 	}
 	return all, nil
+}
+
+// isAbandoned reports whether no program can be expected to end the open transaction, which the first of some parts has
+// begun. err has stopped their execution.
+//
+// A program for SQLite knows that an error of a statement leaves the transaction open, and sends ROLLBACK. If the text
+// has no end of its own, the program also ends the transaction after a busy lock or a deadline, and may repeat a
+// statement first. If the text has one, a program repeats the whole text or gives up.
+func (c *Conn) isAbandoned(parts []Request, err error) bool {
+	if IsOutage(err) {
+		return true
+	}
+	return (isAccident(err) || !c.tx.Works()) && endsTransaction(parts)
+}
+
+// endsTransaction reports whether some parts end the transaction that the first one begins.
+func endsTransaction(parts []Request) bool {
+	var nesting sqltext.Nesting
+	for _, part := range parts {
+		for statement := range sqltext.Statements(part.SQL) {
+			nesting.Add(statement)
+		}
+		if !nesting.Open() {
+			return true
+		}
+	}
+	return false
 }
 
 // wholeTransactions returns a text that has the effect of these parts if it is executed as one atomic request. ok is
