@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"hash/crc32"
@@ -35,7 +36,9 @@ const (
 )
 
 // modelCluster is the specification of three nodes for one client, as protocol.md gives it. Its data are the texts of
-// the writes that it has stored. It answers on the goroutine of the request, so that a case is deterministic.
+// the writes that it has stored, and a version that other clients raise. A read returns the version that it sees.
+//
+// It answers on the goroutine of the request, so that a case is deterministic.
 type modelCluster struct {
 	path   *explore.Path
 	adapts bool // sql.transactions is always-concurrent
@@ -50,6 +53,11 @@ type modelCluster struct {
 	streams   []*modelStream
 	sessions  map[string]*modelSession
 	stored    []string
+	// version counts the commits of other clients. wasRead reports that a transaction has read it.
+	version int64
+	wasRead bool
+	// bases contains for each write of a transaction the version that the transaction saw when it committed.
+	bases map[string]int64
 	// rollbacks counts the Rollback frames that have reached a working transaction.
 	rollbacks int
 	late      []func()
@@ -130,7 +138,8 @@ type modelStream struct {
 type modelTx struct {
 	state   sqlpb.Transaction
 	begin   *sqlpb.Begin
-	hasLock bool // or its snapshot
+	hasLock bool  // or its snapshot
+	version int64 // that it sees, or zero without hasLock
 	writes  []string
 }
 
@@ -277,7 +286,7 @@ func (s *modelStream) answer(frames attemptFrames, o outcome) (answers []*sqlpb.
 	s.session.isExpired = s.session.isExpired || o == expired
 	for _, frame := range frames {
 		var refused *sqlpb.Error
-		d := &sqlpb.Done{Index: 1}
+		d := new(sqlpb.Done)
 		switch f := frame.Frame.(type) {
 		case *sqlpb.ClientFrame_Begin:
 			d.Id, refused = f.Begin.Id, s.begin(f.Begin, o, d)
@@ -285,12 +294,15 @@ func (s *modelStream) answer(frames attemptFrames, o outcome) (answers []*sqlpb.
 			d.Id, refused = f.Execute.Id, s.execute(f.Execute, o)
 			if isInsert(textOf(frame)) {
 				d.Wrote, d.RowsAffected = true, 1
+			} else if refused == nil && isVersionRead(textOf(frame)) {
+				answers = append(answers, columns(d.Id, "version"), rowsFrame(d.Id, []any{s.visibleVersion()}))
 			}
 		case *sqlpb.ClientFrame_Commit:
 			d.Id, refused = f.Commit.Id, s.commit(f.Commit.Seq, o)
 		case *sqlpb.ClientFrame_Rollback:
 			d.Id, refused = f.Rollback.Id, s.rollback(o)
 		}
+		d.Index = uint64(s.visibleVersion())
 		d.Transaction = s.tx.state
 		answer := done(d.Id, d)
 		if refused != nil {
@@ -348,6 +360,9 @@ func (s *modelStream) begin(b *sqlpb.Begin, o outcome, d *sqlpb.Done) *sqlpb.Err
 		d.LockTerm = s.term
 	}
 	s.tx = modelTx{state: modelOpen, begin: b, hasLock: locks}
+	if locks {
+		s.tx.version = s.newestVersion()
+	}
 	return nil
 }
 
@@ -369,8 +384,13 @@ func (s *modelStream) execute(x *sqlpb.Execute, o outcome) *sqlpb.Error {
 		s.tx.state = modelFailed
 		return rolledBack()
 	}
-	s.tx.hasLock = true
+	if !s.tx.hasLock {
+		s.tx.hasLock = true
+		s.tx.version = s.newestVersion()
+	}
 	switch {
+	case isVersionRead(text):
+		s.wasRead = true
 	case !isInsert(text):
 	case s.tx.begin.ReadOnly:
 		return &sqlpb.Error{Class: sqlpb.Class_CLASS_DENIED, Code: codeReadOnly, Message: "read-only"}
@@ -380,6 +400,20 @@ func (s *modelStream) execute(x *sqlpb.Execute, o outcome) *sqlpb.Error {
 		s.tx.writes = append(s.tx.writes, text)
 	}
 	return nil
+}
+
+// visibleVersion returns the version that the stream sees. It also serves as the index of the newest entry.
+func (s *modelStream) visibleVersion() int64 { return cmp.Or(s.tx.version, s.version) }
+
+// newestVersion returns the version for a new transaction. Another client may have committed since the last one. Only
+// a program that has read the version can notice that, so no other case is tried.
+func (m *modelCluster) newestVersion() int64 {
+	if m.wasRead && explore.Choose(m.path, false, true) {
+		m.version++
+		m.wasRead = false
+		m.log("  another client commits version %d", m.version)
+	}
+	return m.version
 }
 
 func (s *modelStream) commit(seq uint64, o outcome) *sqlpb.Error {
@@ -397,6 +431,9 @@ func (s *modelStream) commit(seq uint64, o outcome) *sqlpb.Error {
 		return rolledBack()
 	case len(tx.writes) == 0:
 		return nil
+	}
+	for _, text := range tx.writes {
+		s.bases[text] = tx.version
 	}
 	return s.store(seq, nil, tx.writes...)
 }
@@ -461,3 +498,5 @@ func textOf(frame *sqlpb.ClientFrame) string {
 }
 
 func isInsert(text string) bool { return strings.HasPrefix(text, "insert") }
+
+func isVersionRead(text string) bool { return strings.HasPrefix(text, selectVersion) }

@@ -23,6 +23,9 @@ var (
 // inTransactionMark ends the statements that the program sends in a transaction.
 const inTransactionMark = " -- in a transaction"
 
+// selectVersion is the read of all programs.
+const selectVersion = "select version"
+
 // beginKind is a way to begin a transaction, and to commit it.
 type beginKind struct {
 	name, begin, commit string
@@ -44,7 +47,8 @@ var beginKinds = []beginKind{
 }
 
 // TestSequences runs every short program, with every outcome of each attempt up to a number of faults. The program
-// continues after errors, and commits at its end. What it was told must then be true in the modelCluster.
+// continues after errors, and commits at its end. What it was told must then be true in the modelCluster,
+// and all statements of a transaction must have seen one version.
 func TestSequences(t *testing.T) {
 	type bound struct{ requests, faults int } // the requests follow the BEGIN
 	bounds := []bound{{4, 1}, {2, 2}}
@@ -75,7 +79,7 @@ func TestSequencesOfRunTx(t *testing.T) {
 			defer db.Close()
 			p.pending = []string{"insert into t values (1)" + inTransactionMark}
 			p.conclude(RunTx(p.ctx, db, nil, func(tx *sql.Tx) error {
-				if _, err := tx.ExecContext(p.ctx, "select 1"+inTransactionMark); err != nil {
+				if err := tx.QueryRowContext(p.ctx, selectVersion+inTransactionMark).Scan(&p.seen); err != nil {
 					return err
 				}
 				_, err := tx.ExecContext(p.ctx, p.pending[0])
@@ -90,7 +94,8 @@ func trySequences(t *testing.T, kind beginKind, run func(*program)) {
 	synctest.Test(t, func(t *testing.T) {
 		cases, isReported := 0, make(map[string]bool)
 		for path := range explore.All() {
-			m := &modelCluster{path: path, adapts: kind.adapts, begun: time.Now(), term: 1}
+			m := &modelCluster{path: path, adapts: kind.adapts, begun: time.Now(), term: 1, version: 1}
+			m.bases = make(map[string]int64)
 			m.sessions, m.violations = make(map[string]*modelSession), make(map[string]string)
 			connector, err := NewConnector(Config{
 				Addresses: []string{"n1:1", "n2:1", "n3:1"}, Dial: m.dial,
@@ -129,6 +134,8 @@ type program struct {
 	inTransaction bool
 	// hasFailed reports that a statement of the open transaction has returned an error.
 	hasFailed bool
+	// seen is the version that the open transaction has read, or zero.
+	seen int64
 	// pending contains the successful writes of the open transaction.
 	pending, acknowledged []string
 	// unknown contains the writes of each commit with an unknown outcome.
@@ -156,7 +163,7 @@ func (p *program) runRequests(t *testing.T, requests int) {
 	for i := range requests {
 		p.checkState()
 		write := func() { p.statement(fmt.Sprintf("insert into t values (%d)", i)) }
-		read := func() { p.statement("select 1") }
+		read := func() { p.statement(selectVersion) }
 		switch {
 		case p.inTransaction:
 			explore.Choose(p.path, write, read, p.commit, p.rollback)()
@@ -188,9 +195,20 @@ func (p *program) call(r Request) error {
 		defer cancel()
 	}
 	p.log("%s", r.SQL)
-	_, err := all(ctx, p.conn, r)
-	p.log("  returns %v, state %d", err, p.conn.Transaction())
+	rows, err := all(ctx, p.conn, r)
+	p.log("  returns %v %v, state %d", rows, err, p.conn.Transaction())
+	if p.inTransaction && len(rows) > 0 {
+		p.see(rows[0][0].(int64))
+	}
 	return err
+}
+
+// see records a version that the open transaction has read.
+func (p *program) see(version int64) {
+	if p.seen != 0 && p.seen != version {
+		p.errorf("one transaction reads the versions %d and %d", p.seen, version)
+	}
+	p.seen = version
 }
 
 func (p *program) statement(text string) {
@@ -239,6 +257,12 @@ func (p *program) conclude(err error) {
 	} else if errors.Is(err, ErrOutcomeUnknown) {
 		p.unknown = append(p.unknown, p.pending)
 	}
+	for _, text := range p.pending {
+		if base, isStored := p.bases[text]; isStored && p.seen != 0 && base != p.seen {
+			p.errorf("a transaction reads version %d, and its writes are stored on version %d", p.seen, base)
+		}
+	}
+	p.seen = 0
 	p.pending, p.inTransaction, p.hasFailed = nil, false, false
 }
 
