@@ -43,6 +43,7 @@ const known = {
   "stateless": { batches: true },
   "typeorm": {},
   "typeorm+cache": { closes: true },
+  "typeorm+nested": {},
   "dbapi": { python: true },
   "libsql-client": { python: true, batches: true },
   "pyrqlite": { python: true, batches: true },

@@ -1,4 +1,5 @@
 // @ts-check
+import { readFileSync } from "node:fs";
 import Database from "libsql";
 import { DataSource, EntitySchema, Table, TableColumn } from "typeorm";
 
@@ -33,19 +34,35 @@ const statements = (manager) => ({
   log: (id) => manager.insert("entry", { id: String(id), account: 1 }),
 });
 
+/** The set-up in the manual. It depends on TypeORM's private fields, so the scenarios execute those very lines. */
+const setUp = readFileSync(new URL("../../../../../docs/clients.md", import.meta.url), "utf8")
+  .split(/^## /m).filter((section) => section.startsWith("TypeORM\n")).join("")
+  .split("\n").filter((line) => line.startsWith("    ") && !line.startsWith("    import ")).join("\n");
+
+/** @type {(...names: unknown[]) => DataSource} */
+const create = /** @type {any} */ (new Function("Database", "DataSource", "url", "authToken", "entities", `${setUp}
+  return db;`));
+
 /** @type {import("../contract.mjs").Open} */
 export async function open({ url, authToken, variant }) {
+  const cache = variant === "cache" ? { statementCacheSize: undefined } : {};
   /** @param {Function[]} migrations */
-  const connect = (...migrations) => new DataSource({
-    type: "better-sqlite3", entities, migrations, statementCacheSize: variant === "cache" ? undefined : 0,
-    database: ":memory:", // TypeORM takes any other name for a path, and creates its directory
-    driver: function () { return new Database(url, /** @type {object} */ ({ authToken })); },
-  }).initialize();
+  const connect = (...migrations) => {
+    class Configured extends DataSource {
+      /** @param {any} options */
+      constructor(options) {
+        super({ ...options, ...cache, migrations });
+      }
+    }
+    return create(Database, Configured, url, authToken, entities).initialize();
+  };
   const db = await connect();
   return {
     ...statements(db.manager),
     accounts: () => db.getRepository("account").find({ order: { id: "ASC" } }),
-    transaction: (work) => db.transaction((tx) => work(statements(tx))),
+    // If a nested transaction is lost, its ROLLBACK TO fails. TypeORM recovers from that only with the set-up.
+    transaction: (work) => db.transaction((outer) =>
+      (variant === "nested" ? outer.transaction((inner) => work(statements(inner))) : work(statements(outer)))),
     async migrate(version) {
       const tool = await connect(migration(version));
       await tool.runMigrations().finally(() => tool.destroy());
