@@ -10,5 +10,5 @@ var reasons = []reason{
 	{"db/sqlite", "Conn.ClockReads", "a replay stores another time only if the write has read the clock"},
 	{"db/sqlite", "Overlay OverlayFile ErrOverlayFull NewOverlay OverlayOptions",
 		"the word view is left to SQL and to concurrent transactions"},
-	{"db/sqlite", "Change.HasIndex", "the change feed must know whether REPLACE has made the deletion that it announces"},
+	{"db/sqlite", "Change.HasIndex", "it tells whether REPLACE has made the deletion that it announces"},
 }
