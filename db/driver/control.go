@@ -138,7 +138,7 @@ func (c *Conn) sequence(ctx context.Context, parts []Request, isStrict bool) (*R
 //
 // A program for SQLite knows that an error of a statement leaves the transaction open, and sends ROLLBACK. If the text
 // has no end of its own, the program also ends the transaction after a busy lock or a deadline, and may repeat a
-// statement first. If the text has one, a program repeats the whole text or gives up.
+// statement first. If the text has one, the program expects no open transaction after the call.
 func (c *Conn) isAbandoned(parts []Request, err error) bool {
 	if IsOutage(err) {
 		return true

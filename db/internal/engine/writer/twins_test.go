@@ -76,8 +76,8 @@ func newTwins(t *testing.T, version uint32) *twins {
 
 func (x *twins) publish() { x.changes.log.Publish(uint64(x.State.Base.Applied.Index), time.Hour) }
 
-// write executes a statement on both sides, and returns its extended code, or else that of its COMMIT. After an error it
-// compares the rows.
+// write executes a statement on both sides, and returns the extended code of the statement or of its COMMIT. After an
+// error it compares the rows.
 func (x *twins) write(sql string, mode writeMode) (code int) {
 	x.history = append(x.history, fmt.Sprintf("%s; -- %s", sql, mode))
 	c := x.request(sql)
