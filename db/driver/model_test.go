@@ -36,7 +36,7 @@ const (
 )
 
 // modelCluster is the specification of three nodes for one client, as protocol.md gives it. Its data are the texts of
-// the writes that it has stored, and a version that other clients raise. A read returns the version that it sees.
+// the writes that it has stored, and a version that another client raises. A read returns the version that it sees.
 //
 // It answers on the goroutine of the request, so that a case is deterministic.
 type modelCluster struct {
@@ -53,7 +53,7 @@ type modelCluster struct {
 	streams   []*modelStream
 	sessions  map[string]*modelSession
 	stored    []string
-	// version counts the commits of other clients. wasRead reports that a transaction has read it.
+	// version is 1 until another client commits. wasRead reports that a transaction has read it.
 	version int64
 	wasRead bool
 	// bases contains for each write of a transaction the version that the transaction saw when it committed.
@@ -406,11 +406,11 @@ func (s *modelStream) execute(x *sqlpb.Execute, o outcome) *sqlpb.Error {
 func (s *modelStream) visibleVersion() int64 { return cmp.Or(s.tx.version, s.version) }
 
 // newestVersion returns the version for a new transaction. Another client may have committed since the last one. Only
-// a program that has read the version can notice that, so no other case is tried.
+// a program that has read the version can notice that, so no other case is tried. The other client commits at most
+// once, because RunTx would retry each further conflict.
 func (m *modelCluster) newestVersion() int64 {
-	if m.wasRead && explore.Choose(m.path, false, true) {
+	if m.wasRead && m.version == 1 && explore.Choose(m.path, false, true) {
 		m.version++
-		m.wasRead = false
 		m.log("  another client commits version %d", m.version)
 	}
 	return m.version
