@@ -3,6 +3,8 @@ package standin
 import (
 	"errors"
 	"fmt"
+	"os"
+	"strings"
 
 	"github.com/rsqld/rsqld/db/sqltext"
 )
@@ -26,9 +28,20 @@ func Refuse(c *Conn, feature string) { c.refusal = Unsupported(feature) }
 // Refusal returns the error of Refuse, or nil.
 func Refusal(c *Conn) error { return c.refusal }
 
-// RegisterFunction makes the statements fail that call a function. Programs register functions that they may never use.
+// builtinVariable lists the functions of the program that rsqld's functions with the same names replace, separated by
+// commas. Only the user can know that they have the same results.
+const builtinVariable = "RSQLD_BUILTIN_FUNCTIONS"
+
+// RegisterFunction makes the statements fail that call a function, unless RSQLD_BUILTIN_FUNCTIONS lists it. Programs
+// register functions that they may never use.
 func RegisterFunction(c *Conn, name string) {
-	c.registered.add(callback{"function", sqltext.FoldName(name)})
+	name = sqltext.FoldName(name)
+	for builtin := range strings.SplitSeq(os.Getenv(builtinVariable), ",") {
+		if sqltext.FoldName(strings.TrimSpace(builtin)) == name {
+			return
+		}
+	}
+	c.registered.add(callback{"function", name})
 }
 
 // RegisterCollation is RegisterFunction for a collation.
@@ -38,6 +51,16 @@ func RegisterCollation(c *Conn, name string) {
 
 // callback is a function or a collation of the program.
 type callback struct{ kind, name string }
+
+// refusal returns the error of a statement that uses the callback.
+func (c callback) refusal() error {
+	err := Unsupported(fmt.Sprintf("the program's %s %s", c.kind, c.name))
+	if c == (callback{"function", "regexp"}) {
+		return fmt.Errorf("%w; if it only calls Go's regexp.MatchString, set %s=regexp to use rsqld's function",
+			err, builtinVariable)
+	}
+	return err
+}
 
 // callbacks is a set.
 type callbacks map[callback]bool
@@ -68,7 +91,7 @@ func (all callbacks) check(statement string) error {
 			used.kind = "function"
 		}
 		if all[used] {
-			return Unsupported(fmt.Sprintf("the program's %s %s", used.kind, used.name))
+			return used.refusal()
 		}
 	}
 	return nil
