@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-// The editor exports exact values, gives the hints of the shell, and is on the first screen of a phone.
+// The editor exports exact values, gives the hints of the shell, and is on the first screen of its view on a phone.
 func TestEditor(t *testing.T) {
 	n := startNode(t)
-	n.sql("create table users(name, city)")
+	n.sql("create table users(name, city); create table artist(name, city, born)")
 	b := n.signIn("write")
 	checkFormats(b)
 	b.run("select 1 as id, 2 as id, 3 as id_2, 4 as id")
@@ -16,6 +16,7 @@ func TestEditor(t *testing.T) {
 	for _, sql := range []string{
 		"select nme from users", "select * from usres", "selct 1", "select lenght('a')", "select now()", "select * from pg_tables",
 		"insert into users(ctiy) values(1)", "select u.nam from users u", "crea table t(a)",
+		`select nme from "Users"`, "select nme, 'artist' from [users]", "select nme from artist", "select bron from users",
 	} {
 		printed, err := n.command(sql+";\n", "sql")
 		_, hint, found := strings.Cut(printed, "hint: ")
@@ -27,6 +28,11 @@ func TestEditor(t *testing.T) {
 	}
 	b.inspect("overview")
 	b.look(390, 660, "light")
+	if !evaluate[bool](b, `document.querySelector("#cluster").offsetTop < document.querySelector("#sql").offsetTop`) {
+		b.Error("on a phone, the overview does not begin with the cluster")
+	}
+	evaluate[string](b, `location.hash = "#sql"`)
+	b.until(`document.body.dataset.view === "sql"`)
 	if bottom := evaluate[float64](b, `document.querySelector("#run").getBoundingClientRect().bottom + scrollY`); bottom > 660 {
 		t.Errorf("on a phone, the editor ends after %v pixels", bottom)
 	}

@@ -61,6 +61,7 @@ func TestActivity(t *testing.T) {
 	if err := <-written; err != nil {
 		t.Error(err)
 	}
+	b.shows("#list-sessions td:nth-child(3)", "<b>n1")
 	b.shows("#list-statements", "<b>n1")
 	b.shows("#list-statements", "99,999") // SQLite counts the steps between the rows
 	b.shows("#list-plans", "SCAN <i>t")

@@ -34,7 +34,7 @@ func TestPictures(t *testing.T) {
 	b.look(1440, 900, "dark")
 	b.save("console-dark.png")
 	b.look(720, 720, "light")
-	evaluate[bool](b, `document.querySelector("#sql").hidden = true`) // a narrow window shows it above the cluster
+	evaluate[bool](b, `document.querySelector("#sql").hidden = true`) // the animation shows only the cluster
 	b.mayFail.Store(true)
 	evaluate[bool](b, `import("/console/statement.js").then(({openSession}) => {
 		const session = openSession("default");

@@ -6,6 +6,7 @@ import { isAdmin } from "./databases.js";
 import { byId, fill, html } from "./dom.js";
 
 /** @typedef {Record<string, string | number | null>} Row */
+/** @typedef {() => Promise<{id: number, name: string}[]>} Members */
 
 /**
  * @typedef {object} List
@@ -41,13 +42,17 @@ function cell(row, column) {
   return html("td", { class: "integer" }, value.toLocaleString("en", { minimumFractionDigits: digits }));
 }
 
-/** @param {List} list */
-async function table({ name, title, columns, query = "", rank }) {
+/** @param {List} list @param {Members} members */
+async function table({ name, title, columns, query = "", rank }, members) {
   if (name !== "databases" && !isAdmin()) return html("p", { class: "quiet" }, "This list needs the role admin.");
   const options = { headers: { "x-namespace": database() }, signal: AbortSignal.timeout(patience) };
   /** @type {Row[] | null} */
   const rows = (await (await request(`/v1/${name}${query}`, options)).json())[name];
   if (!rows?.length) return html("p", { class: "quiet" }, "None.");
+  if (name === "sessions") { // they have the id of their node, and the other lists have its name
+    const known = await members();
+    for (const row of rows) row.node = known.find(({ id }) => id === row.node)?.name ?? String(row.node);
+  }
   const names = columns.split(" "), shown = rows.toSorted((a, b) => rank(b) - rank(a)).slice(0, maxRows);
   const head = names.map((n) => html("th", { class: typeof rows[0][n] === "number" && "number" }, n.replace("_", " ")));
   return [
@@ -58,14 +63,13 @@ async function table({ name, title, columns, query = "", rank }) {
   ];
 }
 
-/** show asks for all lists. Each appears when it arrives. */
-export function show() {
+/** show asks for all lists. Each appears when it arrives. @param {Members} members */
+export function show(members) {
+  byId("ask").onclick = () => show(members);
   fill(byId("asked"), `As of ${new Date().toLocaleTimeString()}`);
   fill(byId("lists"), lists.map((list) => {
     const body = html("div", { id: `list-${list.name}` }, "Loading …");
-    table(list).catch((error) => html("p", { role: "alert" }, error.message)).then((content) => fill(body, content));
+    table(list, members).catch((error) => html("p", { role: "alert" }, error.message)).then((content) => fill(body, content));
     return [html("h3", {}, list.title), body];
   }));
 }
-
-byId("ask").addEventListener("click", show);

@@ -2,6 +2,7 @@
 // What the user can do about an error. The suggestions are those of the shell, and a test compares the two.
 
 import { columnNames, functionNames } from "./schema.js";
+import { tokens } from "./split.js";
 import { keywords } from "./words.js";
 
 /** @import { Failure } from "./session.js" */
@@ -51,8 +52,21 @@ function nearest(word, candidates) {
   return best;
 }
 
-/** meant returns the name that the user may have meant instead of the one in a message of SQLite. @param {string} message */
-async function meant(message) {
+/** unquoted returns a name in lower case and without its quotes. @param {string} name */
+const unquoted = (name) => name.replace(/^["`[]|["`\]]$/g, "").toLowerCase();
+
+/** nearestColumn returns the most similar column as TABLE.COLUMN. @param {string} name @param {string[][]} pairs of table and column */
+function nearestColumn(name, pairs) {
+  const near = nearest(name, pairs.map(([, column]) => column));
+  return pairs.find(([, column]) => column === near)?.join(".");
+}
+
+/**
+ * meant returns the name that the user may have meant instead of the one in a message of SQLite. It prefers the columns
+ * of the tables that the statement names.
+ * @param {string} message @param {string} sql
+ */
+async function meant(message, sql) {
   const word = message.match(/^near "(.+)": syntax error$/)?.[1].toLowerCase();
   if (word) {
     const near = (word.length > 2 && keywords.find((k) => k.startsWith(word.toUpperCase()))) || nearest(word, keywords);
@@ -64,13 +78,13 @@ async function meant(message) {
   if (kind === "function") return equivalents.get(name) ?? nearest(name, await functionNames());
   const pairs = await columnNames();
   if (kind !== "column") return nearest(name, [...new Set(pairs.map(([table]) => table))]) ?? equivalents.get(name);
-  const near = nearest(name, pairs.map(([, column]) => column));
-  return pairs.find(([, column]) => column === near)?.join(".");
+  const words = new Set(tokens(sql).map(unquoted));
+  return nearestColumn(name, pairs.filter(([table]) => words.has(table.toLowerCase()))) ?? nearestColumn(name, pairs);
 }
 
-/** hint returns what the user can do about an error, or undefined. @param {Failure} error */
-export async function hint({ message, code = "", extended_code: extended = "" }) {
+/** hint returns what the user can do about an error, or undefined. @param {Failure} error @param {string} [sql] its statement */
+export async function hint({ message, code = "", extended_code: extended = "" }, sql = "") {
   if (code !== "SQLITE_ERROR") return advice.get(extended) ?? advice.get(code);
-  const near = await meant(message).catch(() => undefined); // the page shows the error itself also without the schema
+  const near = await meant(message, sql).catch(() => undefined); // the page shows the error itself also without the schema
   return near && `did you mean ${near}?`;
 }

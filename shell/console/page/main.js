@@ -16,6 +16,9 @@ import * as tab from "./tab.js";
 const retryTime = 300; // milliseconds between two attempts to connect
 const silentSeconds = 3; // a node reports twice a second
 const states = new States();
+let endFirstWait; // called when the first state has arrived, or none can
+const firstState = new Promise((resolve) => (endFirstWait = resolve));
+const members = () => firstState.then(() => states.current?.members ?? []);
 let drawn; // the state that the page shows
 let scheduled = false;
 /** @type {AbortController | undefined} */
@@ -99,10 +102,12 @@ async function follow() {
           document.body.classList.remove("offline");
         }
         states.receive(message);
+        endFirstWait();
         draw();
         if (demo.isDemo()) demo.advance();
       });
     } catch (error) {
+      endFirstWait();
       connection?.abort();
       connection = undefined;
       if (error instanceof Refused && (error.status === 401 || error.status === 403)) return signIn(error.message);
@@ -148,7 +153,7 @@ async function navigate() {
   for (const link of byId("views").children) set(link, { "aria-current": link.hash === `#${view}` && "page" });
   if (!token()) return;
   databases.refresh();
-  if (view === "activity") return (await import("./activity.js")).show();
+  if (view === "activity") return (await import("./activity.js")).show(members);
   if (view !== "data") return sql.tables();
   const name = table === undefined ? undefined : new URLSearchParams(`name=${table}`).get("name"); // it also decodes a damaged address
   (await import("./data.js")).show(name);

@@ -65,6 +65,6 @@ export function failure(error, sql) {
     content.push(html("pre", { tabindex: 0, "aria-label": "Statement" }, before, html("mark", {}, word), rest.slice(word.length)));
   }
   const box = html("div", { class: "error", role: "alert" }, content);
-  hint(error).then((text) => text && box.append(html("p", { class: "hint" }, `Hint: ${text}`)));
+  hint(error, sql).then((text) => text && box.append(html("p", { class: "hint" }, `Hint: ${text}`)));
   return box;
 }
