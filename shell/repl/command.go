@@ -50,7 +50,7 @@ func builtins() []Command {
 		{".eqp", "on|off", "print the query plan before the result of each statement", 1, 1, dotEQP},
 		{".print", "[TEXT]", "print a text", 0, restOfLine, dotPrint},
 		{".shell", "COMMAND", "run a command of the operating system", 1, restOfLine, dotShell},
-		{".edit", "", "change the last statement with $EDITOR, and run it", 0, 0, dotEdit},
+		{".edit", "", "change the last statement with $EDITOR, and run it; after Ctrl-C, the discarded one", 0, 0, dotEdit},
 	}
 	return slices.Concat(commands, parameterCommands(), outputCommands(), schemaCommands(), databaseCommands(),
 		connectCommands(), clusterCommands(), watchCommands(), importCommands(), exportCommands(), restoreCommands())
@@ -88,7 +88,7 @@ func (s *Shell) runDot(
 		defer func(usual layout) { s.layout = usual }(s.layout)
 		s.layout = s.asRecords()
 	}
-	once, err := s.beginOnce("")
+	once, err := s.beginOnce()
 	if err != nil {
 		return s.fail(Statement{Line: number}, name, err)
 	}
@@ -275,7 +275,7 @@ func dotShow(_ context.Context, s *Shell, _ []string) error {
 	for _, setting := range [][2]string{
 		{"bail", switchName(!s.KeepGoing)}, {"changes", s.changes}, {"database", s.database()}, {"echo", switchName(s.echo)}, {"eqp", switchName(s.plans)},
 		{"headers", s.headers}, {"level", s.level}, {"maxbytes", limitName(s.maxBytes)}, {"mode", s.mode},
-		{"node", s.nodeOf(s.Client)}, {"nullvalue", null}, {"output", s.sink().name}, {"pager", cmp.Or(s.pager, "off")},
+		{"node", s.nodeOf(s.Client)}, {"nullvalue", null}, {"output", s.sink().name}, {"pager", s.pagerSetting()},
 		{"records", s.records}, {"separator", strconv.Quote(s.separator)}, {"timer", switchName(s.timer)},
 	} {
 		fmt.Fprintf(s.Out(), "%9s: %s\n", setting[0], setting[1])

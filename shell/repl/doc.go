@@ -15,6 +15,9 @@
 // they arrive and are not stored. Only the modes box, table and column keep up to 2,000 rows to measure the widths of
 // their columns. A table that does not fit the terminal is printed as records.
 //
+// The exception is a result for the pager, which is copied to a temporary file so that the node does not wait for the
+// user. By default, only a typed query that exceeds the screen is paged, and not in a transaction.
+//
 // A line that users of sqlite3, psql or mysql type, such as \dt, runs the dot command that it means. Scripts cannot run
 // commands of the operating system.
 //
@@ -37,6 +40,7 @@
 // Pasted text is not changed, whatever tabs and control characters it contains, and runs when the user presses Enter.
 // Whatever one Enter submits ends at its first error, which also discards the input that is waiting. The history
 // recalls SQL as one line with the same tokens. Bytes that the line editor cannot display are shown as literals.
+// Text that Ctrl-C has discarded can be recalled too, but is not written to the history file.
 //
 // .backup and .dump write to a temporary file in the same directory and rename it when it is complete.
 //

@@ -28,6 +28,7 @@ type Terminal struct {
 	held   string // pasted text before the line of the editor
 	indent string // begins the line of the editor, and stands for the tabs at the end of held
 	pasted *block // has ended the prompt; nil if the user has
+	last   string // the line of the editor when the user pressed Ctrl-C
 }
 
 // SaveTerminal returns a function that restores the current mode of the terminal, for a program that ends without
@@ -75,8 +76,13 @@ func NewTerminal(history *History, complete func(line string, pos int) (head str
 	return t, nil
 }
 
-// tab handles a tab at the cursor between two parts of the editor's line: the key, a pasted one, or that of blockKeys.
+// tab handles a tab at the cursor between two parts of the editor's line: the key, a pasted one, or that of blockKeys
+// or abortKeys.
 func (t *Terminal) tab(complete liner.WordCompleter, before, after string) (string, []string, string) {
+	if t.keyboard.isAborting() {
+		t.last = before + after
+		return before, nil, after
+	}
 	if before, isBlock := strings.CutSuffix(before, blockMark); isBlock {
 		t.insertBlock(before, after)
 		return "", t.pasted.layout().shown[:1], ""
@@ -119,6 +125,12 @@ func (t *Terminal) Prompt(prompt string) (string, error) {
 	for before, after := "", ""; ; {
 		line, err := t.edit(prompt, before, after)
 		switch {
+		case errors.Is(err, ErrAborted):
+			text, invalid := t.textOf(t.last)
+			if invalid != nil {
+				return t.held, err
+			}
+			return t.held + text, err
 		case err != nil:
 			return "", err
 		case t.pasted == nil:
@@ -146,6 +158,7 @@ func (t *Terminal) Prompt(prompt string) (string, error) {
 // edit runs the line editor with the cursor between two texts, until Enter or a block ends the line.
 func (t *Terminal) edit(prompt, before, after string) (string, error) {
 	t.pasted = nil
+	t.last = ""
 	line, err := t.keyboard.serve(func() (string, error) {
 		return t.liner.PromptWithSuggestion(prompt, before+after, utf8.RuneCountInString(before))
 	})
@@ -163,10 +176,15 @@ func (t *Terminal) edit(prompt, before, after string) (string, error) {
 // Remember adds an entry to the history and its file.
 func (t *Terminal) Remember(entry string) error {
 	entry = strings.TrimSpace(entry)
+	t.offer(entry)
+	return t.history.Add(entry)
+}
+
+// offer lets the user recall an entry until the shell ends.
+func (t *Terminal) offer(entry string) {
 	if entry != "" && len(entry) <= historyBytes && !t.plain {
 		t.liner.AppendHistory(t.folds.show(recalled(entry)))
 	}
-	return t.history.Add(entry)
 }
 
 // Lend implements Options.Lend.

@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -79,6 +80,7 @@ func (s *Shell) runSteps(ctx context.Context, steps []step) (rest []step, err er
 			return steps, errInterrupted
 		case next.isCommand:
 			err = s.runDot(ctx, "", 0, next.Text, s.dispatchTyped)
+			err = cmp.Or(err, s.runQueued(ctx))
 		default:
 			err = s.run(ctx, "", next.Statement)
 		}
@@ -87,6 +89,16 @@ func (s *Shell) runSteps(ctx context.Context, steps []step) (rest []step, err er
 		}
 	}
 	return steps, err
+}
+
+// runQueued runs the query that a command has left, if there is one, as if the user had typed it.
+func (s *Shell) runQueued(ctx context.Context) error {
+	query := s.queued
+	s.queued = ""
+	if query == "" {
+		return nil
+	}
+	return s.run(ctx, "", Statement{Text: query, Line: 1})
 }
 
 // skipRest discards the incomplete statement and the waiting input, and describes them together with the steps that

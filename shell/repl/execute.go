@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,27 +23,40 @@ func (s *Shell) run(ctx context.Context, name string, statement Statement) error
 	}
 	if s.reading == nil {
 		s.last = statement.Text
+		s.discarded = ""
 	}
-	pager := s.pager
-	if s.reading != nil {
-		pager = ""
-	}
-	once, err := s.beginOnce(pager)
+	once, err := s.beginOnce()
 	if err == nil {
+		once = cmp.Or(once, s.beginPaging(statement.Text))
 		err = s.interruptible(ctx, func(ctx context.Context) error {
 			return s.execute(ctx, statement.Text)
 		})
 	}
+	took := s.Now().Sub(began) // without the time in which the user reads
 	if once != nil {
 		err = s.endOnce(err)
+	}
+	if err == nil && isCalledReadOnly(statement.Text) {
+		s.warnf("this transaction permits writes, because SQLite takes the word after TRANSACTION for a name: " +
+			"end it with ROLLBACK to change nothing, or connect as a user with the role read")
 	}
 	if sqltext.ParseHead(statement.Text).ChangesSchema() {
 		s.schema.stale = true
 	}
 	if s.timer {
-		fmt.Fprintf(s.Stdout, "run time: %s\n", s.Now().Sub(began).Round(10*time.Microsecond))
+		fmt.Fprintf(s.Stdout, "run time: %s\n", took.Round(10*time.Microsecond))
 	}
 	return s.fail(statement, name, err)
+}
+
+// isCalledReadOnly reports whether a statement begins a transaction whose name promises that it only reads.
+func isCalledReadOnly(sql string) bool {
+	tokens := sqltext.NewScanner(sqltext.Skip(sql))
+	if !tokens.Take("begin") {
+		return false
+	}
+	tokens.Take("deferred", "immediate", "exclusive", "concurrent")
+	return tokens.Take("transaction") && tokens.Take("readonly", "read_only", "read")
 }
 
 // printSource prints a statement or command of a script, if .echo is on.
@@ -72,6 +86,7 @@ func (s *Shell) send(ctx context.Context, sql string) error {
 	clear()
 	if err == nil {
 		err = s.print(ctx, results, sql)
+		err = errors.Join(err, s.sink().release())
 		if (err != nil || ctx.Err() != nil) && results.Err() == nil && !sqltext.IsSelect(sql) {
 			fmt.Fprintln(s.Stderr, "the statement was executed; only its output is incomplete")
 		}

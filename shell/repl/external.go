@@ -11,11 +11,9 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
-)
 
-// DefaultPager is the pager of .pager on if the environment variable PAGER is not set. It ends at once if the text fits
-// the screen.
-const DefaultPager = "less -FRSX"
+	"github.com/rsqld/rsqld/db/sqltext"
+)
 
 // errScript is the error of a script that tries to run a command of the operating system. A dump from elsewhere could
 // otherwise do that.
@@ -117,18 +115,36 @@ func (s *Shell) readCommand(ctx context.Context, line string) error {
 // defaultEditor is the editor of .edit if neither VISUAL nor EDITOR is set.
 const defaultEditor = "vi"
 
-// dotEdit runs the last statement after the user has changed it. Without a change it does nothing.
+// dotEdit runs the last statement, or the text that was discarded after it, once the user has changed it. Without a
+// change it does nothing.
 func dotEdit(ctx context.Context, s *Shell, _ []string) error {
 	if s.reading != nil {
 		return errScript
 	}
-	text, err := s.editText(s.last)
-	if err != nil || text == s.last {
+	before := cmp.Or(s.discarded, s.last)
+	text, err := s.editText(before)
+	if err != nil || text == before {
 		return err
 	}
 	s.last = text
+	s.discarded = ""
+	s.edited = text
 	fmt.Fprintln(s.Stdout, visibleText(text, ""))
+	if s.typed && s.once == nil && isOneQuery(text) {
+		s.queued = text // the results of a command are not paged
+		return nil
+	}
 	return s.script(ctx, "", strings.NewReader(text))
+}
+
+// isOneQuery reports whether a text has one statement, which only reads.
+func isOneQuery(text string) bool {
+	splitter := newInputSplitter()
+	steps, err := stepsOf(splitter, text+"\n")
+	if statement, ok := splitter.Rest(); ok {
+		steps = append(steps, step{Statement: statement})
+	}
+	return err == nil && len(steps) == 1 && steps[0].Text == text && sqltext.IsSelect(text)
 }
 
 // editText returns a text after the user has changed it.
@@ -155,19 +171,4 @@ func (s *Shell) editText(text string) (changed string, err error) {
 		err = fmt.Errorf("the edited text has more than %d bytes: run a large script with .read", MaxStatement)
 	}
 	return strings.TrimSpace(string(content)), errors.Join(err, file.Close())
-}
-
-func dotPager(_ context.Context, s *Shell, args []string) error {
-	on, err := parseSwitch(args[0])
-	switch {
-	case err != nil && s.reading != nil:
-		return errScript
-	case err != nil:
-		s.pager = args[0]
-	case on:
-		s.pager = cmp.Or(os.Getenv("PAGER"), DefaultPager)
-	default:
-		s.pager = ""
-	}
-	return nil
 }

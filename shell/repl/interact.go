@@ -38,8 +38,8 @@ var ErrAborted = errors.New("aborted")
 
 // Editor reads lines that a user types.
 type Editor interface {
-	// Prompt returns a line without its line end, io.EOF at the end of the input, or ErrAborted. Pasted text and text
-	// from the history may contain line feeds.
+	// Prompt returns a line without its line end, io.EOF at the end of the input, or ErrAborted with the
+	// discarded text if that is known. Pasted text and text from the history may contain line feeds.
 	Prompt(prompt string) (string, error)
 	// Remember adds an entry, which may have several lines, to the history.
 	Remember(entry string) error
@@ -55,6 +55,9 @@ func (s *Shell) Interact(ctx context.Context, editor Editor) error {
 	if s.Confirm == nil {
 		s.Confirm = func(_ context.Context, question string) (bool, error) { return ask(editor, question) }
 	}
+	if terminal, is := editor.(*Terminal); is && !terminal.plain {
+		s.height = terminalHeight
+	}
 	s.greet()
 	splitter, aborts := newInputSplitter(), 0
 	for {
@@ -68,8 +71,7 @@ func (s *Shell) Interact(ctx context.Context, editor Editor) error {
 			if aborts++; aborts == 2 {
 				fmt.Fprintln(s.Stderr, "(.quit or Ctrl-D leaves the shell)")
 			}
-			splitter.Reset()
-			s.entered = ""
+			s.discard(editor, splitter, line)
 			continue
 		case errors.Is(err, io.EOF):
 			fmt.Fprintln(s.Stdout)
@@ -79,6 +81,9 @@ func (s *Shell) Interact(ctx context.Context, editor Editor) error {
 			return &Exit{ExitFailed}
 		}
 		aborts = 0
+		if splitter.Pending() && splitter.closing == "" && strings.TrimSpace(line) == `\e` { // as in psql; it is never SQL
+			s.discard(editor, splitter, "")
+		}
 		s.entered += line + "\n"
 		if err := s.enter(ctx, editor, splitter, line); err != nil {
 			return err
@@ -87,11 +92,38 @@ func (s *Shell) Interact(ctx context.Context, editor Editor) error {
 			fmt.Fprintln(s.Stderr, "(the statement continues: end it with a semicolon, or discard it with Ctrl-C)")
 		}
 		if !splitter.Pending() {
-			if err := editor.Remember(strings.TrimSuffix(s.entered, "\n")); err != nil {
-				fmt.Fprintf(s.Stderr, "-- %v\n", err)
-			}
+			s.remember(editor, strings.TrimSuffix(s.entered, "\n"))
 			s.entered, s.schema.stale = "", true // other clients change the schema too
 		}
+		if s.edited != "" {
+			s.remember(editor, s.edited)
+			s.edited = ""
+		}
+	}
+}
+
+func (s *Shell) remember(editor Editor, entry string) {
+	if err := editor.Remember(entry); err != nil {
+		fmt.Fprintf(s.Stderr, "-- %v\n", err)
+	}
+}
+
+// discard drops the incomplete statement, which ends with a line that was not submitted. Up and .edit bring it back,
+// because its earlier lines cannot be edited in place. It may contain a secret, so it stays out of the history file.
+func (s *Shell) discard(editor Editor, splitter *Splitter, line string) {
+	pending, _ := splitter.Rest()
+	text := line
+	if pending.Text != "" { // with the white space after it, which may be in a literal
+		text = s.entered[max(0, strings.LastIndex(s.entered, pending.Text)):] + line
+	}
+	text = strings.TrimSpace(text)
+	splitter.Reset()
+	s.entered = ""
+	if terminal, is := editor.(*Terminal); is {
+		terminal.offer(text)
+	}
+	if text != "" && (pending.Text != "" || !isCommand(line)) {
+		s.discarded = text
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/peterh/liner"
@@ -18,7 +19,11 @@ import (
 // keyPause is how long the keyboard waits for input that a terminal sends immediately after other input.
 const keyPause = 25 * time.Millisecond
 
-const ctrlD = 0x04
+const ctrlC, ctrlD = 0x03, 0x04
+
+// abortKeys replace Ctrl-C, at which the line editor forgets its line. Insert ends a search or a completion, and the
+// tab then shows the line to Terminal.tab.
+const abortKeys = "\x1b[2~\t\x03"
 
 // keyboard reads standard input for the line editor, one line for each prompt, so that the shell reads nothing from the
 // terminal while a statement runs.
@@ -29,6 +34,8 @@ type keyboard struct {
 	restore  func() // result of SaveTerminal
 	// isReading is set until a prompt has received its line end. Ctrl-D ends a prompt without one.
 	isReading bool
+	// hasAborted is set from abortKeys until the end of the prompt.
+	hasAborted atomic.Bool
 
 	mu sync.Mutex // held while a line is read
 	keys
@@ -59,6 +66,7 @@ func (k *keyboard) serve(prompt func() (string, error)) (string, error) {
 		k.prompts <- struct{}{}
 	}
 	line, err := prompt()
+	k.hasAborted.Store(false)
 	k.isReading = err != nil && !errors.Is(err, liner.ErrPromptAborted)
 	return line, err
 }
@@ -68,6 +76,10 @@ func (k *keyboard) forwardLine(chunk []byte) error {
 	defer k.mu.Unlock()
 	for paused := false; ; {
 		out, need := k.convert(paused)
+		if before, aborts := bytes.CutSuffix(out, []byte{ctrlC}); aborts {
+			k.hasAborted.Store(true)
+			out = append(before, abortKeys...)
+		}
 		if _, err := k.editor.Write(out); err != nil || need == needNothing {
 			return err
 		}
@@ -83,6 +95,9 @@ func (k *keyboard) forwardLine(chunk []byte) error {
 		}
 	}
 }
+
+// isAborting reports whether the user has pressed Ctrl-C at the current prompt.
+func (k *keyboard) isAborting() bool { return k.hasAborted.Load() }
 
 // takeBlock returns the paste for which the line editor has received blockKeys.
 func (k *keyboard) takeBlock() (text []byte) {
@@ -131,3 +146,12 @@ func (k *keyboard) inputWithin(pause time.Duration) bool {
 
 // isPasted returns false, because the keyboard converts pasted tabs to text.
 func isPasted() bool { return false }
+
+// terminalHeight returns the number of lines of standard output, or 0 if it is not known.
+func terminalHeight() int {
+	size, err := unix.IoctlGetWinsize(unix.Stdout, unix.TIOCGWINSZ)
+	if err != nil {
+		return 0
+	}
+	return int(size.Row)
+}

@@ -34,3 +34,9 @@ func isPasted() bool {
 	err := windows.GetNumberOfConsoleInputEvents(windows.Handle(os.Stdin.Fd()), &events)
 	return err == nil && events > 1
 }
+
+// isAborting returns false, because the line editor reads Ctrl-C itself.
+func (*keyboard) isAborting() bool { return false }
+
+// terminalHeight returns 0, so that only .pager on starts a pager.
+func terminalHeight() int { return 0 }

@@ -2,7 +2,6 @@ package repl
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +20,7 @@ type sink struct {
 	name   string
 	file   *os.File // nil for stdout, which the shell must not close, and for a command
 	reader *reader  // the command, if there is one
+	pager  *pager   // the pager, if there is one
 	// visible is the writer below Writer if that is a terminal, or nil.
 	visible *visibleWriter
 	flushed bool // something was written
@@ -87,15 +87,27 @@ func (k *sink) flush() error {
 	return nil
 }
 
-func (k *sink) close() error {
+// release prints a complete result that a pager has held back, so that it precedes what the shell does next.
+func (k *sink) release() error {
+	if k.pager == nil {
+		return nil
+	}
+	return k.pager.release()
+}
+
+// close ends the output. failure is the error that has cut it short, or nil.
+func (k *sink) close(failure error) error {
 	err := k.Flush()
+	if errors.Is(err, errReaderEnded) || (k.pager != nil && errors.Is(failure, err)) {
+		err = nil
+	}
+	if k.pager != nil {
+		err = errors.Join(err, k.pager.finish(failure))
+	}
 	if k.file != nil {
 		err = errors.Join(err, k.file.Close())
 	}
 	if k.reader != nil {
-		if errors.Is(err, errReaderEnded) {
-			err = nil
-		}
 		err = errors.Join(err, k.reader.Close())
 	}
 	if err != nil {
@@ -129,18 +141,29 @@ func (s *Shell) setOutput(name string) error {
 	}
 	previous := s.output
 	s.output = next
-	return previous.close()
+	return previous.close(nil)
 }
 
-// beginOnce returns the file or command that .once has set for the next results, or else the pager. It returns nil if there is
-// neither. A command starts now and not at .once, because a pager reads keys.
-func (s *Shell) beginOnce(pager string) (once *sink, err error) {
-	line := cmp.Or(s.onceCommand, pager)
+// beginOnce returns the file or command that .once has set for the next results, or nil. A command starts now and
+// not at .once, because a pager reads keys.
+func (s *Shell) beginOnce() (once *sink, err error) {
+	line := s.onceCommand
 	s.onceCommand = ""
 	if s.once == nil && line != "" {
 		s.once, err = s.openCommand(line)
 	}
 	return s.once, err
+}
+
+// beginPaging sends the results of a statement to the pager until endOnce. It returns nil if they are not paged.
+func (s *Shell) beginPaging(sql string) *sink {
+	pager := s.pagerFor(sql)
+	if pager == nil {
+		return nil
+	}
+	s.once = &sink{name: "|" + pager.line, pager: pager}
+	s.once.writeTo(pager, s.Terminal)
+	return s.once
 }
 
 // endOnce ends the effect of .once after a statement or command, which returned err. A pager that the user has left
@@ -149,18 +172,16 @@ func (s *Shell) endOnce(err error) error {
 	if errors.Is(err, errReaderEnded) {
 		err = nil
 	}
-	return errors.Join(err, s.closeOnce())
-}
-
-// closeOnce closes the file or the command of .once.
-func (s *Shell) closeOnce() error {
 	once := s.once
 	s.once = nil
 	if once == nil {
-		return nil
+		return err
 	}
-	return once.close()
+	return errors.Join(err, once.close(err))
 }
+
+// closeOnce closes the file or the command of .once.
+func (s *Shell) closeOnce() error { return s.endOnce(nil) }
 
 func outputCommands() []Command {
 	return []Command{
@@ -168,7 +189,8 @@ func outputCommands() []Command {
 		{".headers", "on|off|auto", "print a line of column names; auto: where the mode has one", 1, 1, dotHeaders},
 		{".separator", "[TEXT]", "separate values by TEXT, also in files for .import; without it as the mode does", 0, 1, dotSeparator},
 		{".records", "[on|off|auto]", "print a row of a table as lines; auto: if the table does not fit the terminal; without it on or auto in turn", 0, 1, dotRecords},
-		{".pager", "on|off|COMMAND", "show each result with a pager: $PAGER, or " + DefaultPager, 1, restOfLine, dotPager},
+		{".pager", "auto|on|off|COMMAND", "show each result with a pager: $PAGER, or " + DefaultPager +
+			"; auto, the default: only a query that exceeds the screen, outside of transactions", 1, restOfLine, dotPager},
 		{".nullvalue", "TEXT", "show NULL as TEXT", 1, 1, dotNullValue},
 		{".maxbytes", "[SIZE|off]", "limit the size of a result in mode box, table or column; default 64 MiB", 0, 1, dotMaxBytes},
 		{".output", "[FILE]", "send results to a file; '|COMMAND' sends them to a command, and no argument back to stdout", 0, 1, dotOutput},

@@ -83,7 +83,8 @@ type Shell struct {
 	plans       bool           // print the plan of each statement
 	echo        bool           // print the source of scripts
 	last        string         // last statement that the user typed
-	pager       string         // command through which results are displayed; "" for none
+	pager       string         // command through which results are displayed, autoPager, or "" for none
+	height      func() int     // lines of the terminal, or 0; nil unless a user types at one that can show a pager
 	onceCommand string         // command of .once, which starts with the next statement
 	values      map[string]any // values of parameters by name, without the first character
 	maxBytes    int64          // of text in one answer in a tabular mode; 0: no limit
@@ -102,6 +103,10 @@ type Shell struct {
 	isPinned bool     // .connect has chosen the node
 	entered  string   // the typed lines since the last first prompt
 	schema   schema
+
+	discarded string // incomplete text that the user has discarded after last; only .edit may use it
+	edited    string // result of .edit in the current entry, for the history
+	queued    string // query that runs after the current command
 }
 
 // Exit is returned when the shell must end with an exit code.
@@ -129,6 +134,7 @@ func New(options Options) (*Shell, error) {
 	s := &Shell{Options: options, level: cmp.Or(options.Level, "session"), schema: schema{stale: true}}
 	s.node, s.nodeName = options.Client.Node(), nodeName(options.Client)
 	s.maxBytes, s.changes, s.values = DefaultMaxBytes, "auto", make(map[string]any)
+	s.pager = autoPager
 	s.layout = layout{mode: "csv", headers: "auto", records: "auto", null: nullUnset, table: "table"}
 	if options.Terminal {
 		s.layout.mode = "box"
