@@ -24,6 +24,9 @@ func announce(w io.Writer, n *servedNode, config db.Config, shared string) {
 	config.Data = datadir.Locate(config.Data)
 	cluster := n.Cluster()
 	fmt.Fprintf(w, "%s\nnode %s (id %d) of cluster %s\n", product(), n.Name(), n.ID(), hex.EncodeToString(cluster[:]))
+	if isLearner(n, config) {
+		fmt.Fprintln(w, "a learner: it serves reads, forwards writes and does not vote")
+	}
 	fmt.Fprintf(w, "listening on %s, data in %s\n", n.Address(), config.Data)
 	if n.url != "" {
 		fmt.Fprintf(w, "HTTP API:     %s\nweb console:  %s/\n", n.url, n.url)
@@ -33,8 +36,14 @@ func announce(w io.Writer, n *servedNode, config db.Config, shared string) {
 	}
 	credential := filepath.Join(config.Data, "admin.pem")
 	if _, err := os.Stat(credential); err != nil { // only the first node has it from the beginning
-		if !isLearner(n, config) {
-			fmt.Fprintf(w, "get access:   rsqld user add admin%d --role admin --data %s --output %s\n", n.ID(), word(config.Data), word(credential))
+		if isLearner(n, config) {
+			fmt.Fprintf(w, "open a shell: rsqld sql %s\n", word(n.Address()))
+			fmt.Fprintln(w, "              in the directory of the first node, or with the --token of a user")
+		} else {
+			fmt.Fprintf(w, "open a shell: rsqld sql --data %s\n", word(config.Data))
+			fmt.Fprintf(w, "get access:   rsqld user add admin%d --role admin --data %s --output %s\n",
+				n.ID(), word(config.Data), word(credential))
+			fmt.Fprintln(w, "              only if you need a credential for another machine")
 		}
 		return
 	}

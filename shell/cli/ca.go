@@ -13,7 +13,7 @@ func caCommand() command {
 		name: "ca", args: "rotate", most: 1, actions: []string{"rotate"},
 		summary: "replace the key that signs all certificates, in two steps; --finish is the second one",
 		define: func(flags *pflag.FlagSet) action {
-			var t target
+			t := anyMember()
 			var o repl.Rotation
 			t.flags(flags)
 			flags.BoolVar(&o.Finish, "finish", false, "stop accepting the old key: certificates and tokens issued before the first step become invalid")

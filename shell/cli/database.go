@@ -18,7 +18,7 @@ func databaseCommand() command {
 		name: "database", args: "list | create NAME | drop NAME | limit NAME SIZE|off", most: 3, actions: databaseActions,
 		summary: "list, create, copy or drop databases, or limit the size of one",
 		define: func(flags *pflag.FlagSet) action {
-			var t target
+			t := anyMember()
 			var o repl.Database
 			var maxSize string
 			flags.Var((*nonEmpty)(&maxSize), "max-size", "with create: maximum `SIZE` of the database, like 1GiB (default: the setting databases.max_bytes)")

@@ -52,6 +52,7 @@ func usageLine(c command) string {
 
 func printCommands(w io.Writer) {
 	fmt.Fprintln(w, "rsqld is a replicated SQL database in one binary. Without a command, it runs start.")
+	fmt.Fprint(w, firstSteps)
 	for _, group := range commandGroups() {
 		fmt.Fprintf(w, "\n%s:\n", group.title)
 		for _, c := range group.commands {
@@ -64,6 +65,21 @@ RSQLD_LOG_LEVEL for --log-level. The command line has precedence over the enviro
 over a configuration file.
 `, exitCodes)
 }
+
+const firstSteps = `
+First steps, each in its own terminal, all in one directory:
+  # Start the first node of a new cluster.
+  rsqld
+  # Join it. Three nodes survive the failure of one.
+  rsqld --data n2 --join 127.0.0.1 --join-token @rsqld-data/join-token
+  rsqld --data n3 --join 127.0.0.1 --join-token @rsqld-data/join-token
+  # Add a learner, which is a read replica that does not vote.
+  rsqld --data n4 --join 127.0.0.1 --join-token @rsqld-data/join-token --learner
+  # Open a shell.
+  rsqld sql
+For several machines, start the first node with --listen and its network address,
+and copy its file join-token to the others.
+`
 
 const exitCodes = `Exit codes: 0 done, 1 SQL or the command failed, 2 usage or no connection, 3 the node was removed from
 its cluster, 129 SIGHUP, 130 interrupted.

@@ -22,7 +22,7 @@ func incidentsCommand() command {
 		name: "incidents", args: "[acknowledge ID…]", most: 1 + maxAcknowledged,
 		summary: "list past events such as a replaced disk or a gap in the archive, or end their warnings",
 		define: func(flags *pflag.FlagSet) action {
-			var t target
+			t := anyMember()
 			asJSON := flags.Bool("json", false, "print a JSON array")
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {

@@ -17,7 +17,7 @@ func clusterCommand(name, args string, most int, summary string, actions ...stri
 	return command{
 		name: name, args: args, most: most, summary: summary, actions: actions,
 		define: func(flags *pflag.FlagSet) action {
-			var t target
+			t := anyMember()
 			t.flags(flags)
 			return func(ctx context.Context, e *Environment, args []string) error {
 				switch {

@@ -38,6 +38,7 @@ const otherVariables = `
 | ´AWS_…´, ´HTTPS_PROXY´, ´SSL_CERT_FILE´ | the [storage of the archive](archive-storage.md) |
 | ´RSQLD_FILES´, ´RSQLD_FILES_COMMAND´ | the databases of a [program that was written for SQLite](move.md#files) |
 | ´RSQLD_MODERNC_VERSION´ | the [version of modernc.org/sqlite](move.md#driver-versions) that such a program had |
+| ´RSQLD_BUILTIN_FUNCTIONS´ | the functions of such a program that [rsqld's own replace](move.md#regexp), such as ´regexp´ |
 | ´RSQLD_RECURSIVE_TRIGGERS´ | ´on´ makes the triggers of such a program recursive |
 | ´RSQLD_YES´, ´RSQLD_FORCE´, ´RSQLD_SKIP´, ´RSQLD_ACCEPT_LOSS´ | Do not export these: they set their flags, so that every later command accepts a loss without a question |
 | ´GOMAXPROCS´, ´GOGC´, ´GOMEMLIMIT´ | [Go's runtime](contributing/internals.md#gos-runtime) |

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -25,6 +26,7 @@ var errEmptyCredential = usageError("no credential: --cred, --token or its varia
 // node also have an address, which applies unless the user has given one.
 func (e *Environment) resolve(t target) (_ target, err error) {
 	given := t.held != nil || t.token != "" || t.credential != "" || t.hasCredentialInAddress()
+	t.isImplied = t.isImplied || t.address == ""
 	switch {
 	case t.isResolved:
 	case t.badUser != nil:
@@ -34,12 +36,14 @@ func (e *Environment) resolve(t target) (_ target, err error) {
 	case t.login != "":
 		t, err = e.withLogin(t, t.login)
 	case given:
+		t.localNode = cmp.Or(t.localNode, e.nodeAtDefaultAddress(t))
 	case t.isEmptied: // a stored credential may have more rights than the intended one
 		return t, errEmptyCredential
 	case !hasLocalCredential():
 		t, err = e.withStoredCredential(t)
 	case t.address == "":
 		t.address = addressesOfDefaultNode()
+		t.localNode = defaultData
 	}
 	t.address, t.isResolved = cmp.Or(t.address, defaultAddress), true
 	return t, err
@@ -55,6 +59,28 @@ func addressesOfDefaultNode() string {
 	return defaultAddress + "," + self.Address
 }
 
+// localData returns the data directory of the node on this machine. It may not exist.
+func (e *Environment) localData() string {
+	data := cmp.Or(e.env("RSQLD_DATA"), e.packageData)
+	if !hasNode(data) && e.env("RSQLD_DATA") == "" {
+		return defaultData
+	}
+	return data
+}
+
+// nodeAtDefaultAddress returns the data directory of the node that a target with its own credential reaches without an
+// address, or "". A node with another port may belong to a cluster that the user does not mean.
+func (e *Environment) nodeAtDefaultAddress(t target) string {
+	_, defaultPort, _ := net.SplitHostPort(defaultAddress)
+	for _, data := range []string{filepath.Dir(t.credential), e.localData()} {
+		self, err := datadir.ReadNode(filepath.Join(data, "node.json"))
+		if err == nil && strings.HasSuffix(self.Address, ":"+defaultPort) {
+			return data
+		}
+	}
+	return ""
+}
+
 // withDirectory completes a target by the node of --data. Its admin.pem is preferred to a credential from its keys.
 func (t target) withDirectory() (target, error) {
 	t.data = datadir.Locate(t.data)
@@ -66,6 +92,7 @@ func (t target) withDirectory() (target, error) {
 		return t, usageError("no credential: use --token or `rsqld login`; %w", err)
 	}
 	t.held, t.token, t.address = credential, "", cmp.Or(t.address, address)
+	t.localNode = t.data
 	if admin := filepath.Join(t.data, filepath.Base(defaultCredential)); isFile(admin) {
 		t.held, t.credential = nil, admin
 	}
@@ -75,10 +102,7 @@ func (t target) withDirectory() (target, error) {
 // withStoredCredential completes a target by the current login or the keys of this machine's node, if there are any.
 func (e *Environment) withStoredCredential(t target) (target, error) {
 	name, err := e.logins.current()
-	data := cmp.Or(e.env("RSQLD_DATA"), e.packageData)
-	if !hasNode(data) && e.env("RSQLD_DATA") == "" {
-		data = defaultData
-	}
+	data := e.localData()
 	switch {
 	case err != nil:
 		return t, usageError("reading the name of the current login: %w", err)
@@ -92,6 +116,7 @@ func (e *Environment) withStoredCredential(t target) (target, error) {
 		return t, usageError("no credential: use --token or `rsqld login`; %w", err)
 	}
 	t.held, t.data, t.address = credential, data, cmp.Or(t.address, address)
+	t.localNode = data
 	return t, nil
 }
 

@@ -75,6 +75,9 @@ func sqlCommand() command {
 					return err
 				}
 				t.level = *level
+				if e.interactive(list) && !all.enabled && t.level != "local" {
+					t.fallback = new(fallback)
+				}
 				options.Mode, options.Level = *mode, t.readLevel()
 				switch {
 				case all.enabled:

@@ -60,7 +60,8 @@ func TestConnecting(t *testing.T) {
 	w = newWorld("nodes")
 	w.variables["RSQLD_ADDR"] = "10.0.0.2:4001"
 	w.run()
-	if want := (target{address: "10.0.0.2:4001", credential: "admin.pem", isResolved: true}); w.target != want {
+	want = target{address: "10.0.0.2:4001", credential: "admin.pem", isResolved: true, fallback: w.target.fallback}
+	if w.target != want {
 		t.Errorf("it connects to %+v, want %+v", w.target, want)
 	}
 	w = newWorld("sql", "-c", "select 1")

@@ -18,6 +18,7 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/control"
+	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/httpapi"
 )
 
@@ -223,6 +224,7 @@ func (e *Environment) start(ctx context.Context, config db.Config, o startOption
 	if r.err != nil {
 		return openError(r.err)
 	}
+	go keepMemberList(opening, r.node, datadir.Locate(config.Data), config.Logger)
 	r.node.AddHealthCheck(e.output.Warnings)
 	if o.json() {
 		config.Logger.Info("the node serves clients", "node", r.node.ID(), "http", r.node.url)

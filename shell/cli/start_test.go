@@ -72,6 +72,7 @@ func TestStartStop(t *testing.T) {
 		w, code := starting(n, nil)
 		mustContain(t, w.out.String(),
 			"rsqld "+db.Version, "node n1 (id 1) of cluster ab00", "listening on 127.0.0.1:4001, data in d",
+			"open a shell: rsqld sql --data d\n",
 			"rsqld user add admin1 --role admin --data d --output "+word(filepath.Join("d", "admin.pem")))
 		w.signal(os.Interrupt) <- os.Interrupt
 		if got := <-code; got != 0 {
@@ -266,5 +267,15 @@ func TestOpenErrorSuggestsOwner(t *testing.T) {
 		if !errors.Is(err, cause) || strings.Contains(err.Error(), "change their owner") != want {
 			t.Errorf("got %v, want the hint: %v", err, want)
 		}
+	}
+}
+
+// The banner of a learner names its role, and no command that needs the keys of a voter.
+func TestLearnerBanner(t *testing.T) {
+	var banner strings.Builder
+	announce(&banner, &servedNode{node: newFakeNode()}, db.Config{Data: "d", Learner: true}, "")
+	mustContain(t, banner.String(), "a learner:", "open a shell: rsqld sql 127.0.0.1:4001\n")
+	if strings.Contains(banner.String(), "--data") {
+		t.Errorf("the banner is\n%s", &banner)
 	}
 }

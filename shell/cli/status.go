@@ -23,7 +23,7 @@ func statusCommand() command {
 	return command{
 		name: "status", summary: "show whether the cluster is healthy; exit with code 1 if there is a warning",
 		define: func(flags *pflag.FlagSet) action {
-			var t target
+			t := anyMember()
 			var node string
 			asJSON := flags.Bool("json", false, "print one JSON object")
 			flags.Var(single{(*nonEmpty)(&node)}, "may-stop", "only tell whether the cluster keeps its majority without the node `ID|NAME`")
@@ -33,9 +33,17 @@ func statusCommand() command {
 				ctx, stop := e.untilSignal(ctx, &exit{exitInterrupted, errors.New("interrupted")}, os.Interrupt)
 				defer stop()
 				if node != "" {
+					t.fallback = nil
 					return e.mayStop(ctx, t.ofCluster(), node, *asJSON)
 				}
-				return e.status(ctx, t.ofCluster(), *asJSON)
+				err := e.status(ctx, t.ofCluster(), *asJSON)
+				switch {
+				case !t.fallback.isUsed() || ctx.Err() != nil:
+					return err
+				case silent(err): // monitoring tells a node that is down from a warning by the exit code
+					return &exit{code: exitUsage}
+				}
+				return &exit{exitUsage, err}
 			}
 		},
 	}

@@ -38,6 +38,9 @@ type target struct {
 	leader     bool                 // prefer the leader
 	isEmptied  bool                 // --cred or --token was given an empty value, as from an unset variable
 	isResolved bool                 // see Environment.resolve
+	isImplied  bool                 // the user has given no address
+	localNode  string               // data directory of the node that an implied address belongs to; may be empty
+	fallback   *fallback            // nil if only the node at the address may answer
 	restores   bool                 // the command replaces its database
 	selection
 }
@@ -116,12 +119,8 @@ func (t target) findCredential() (string, error) {
 	return defaultCredential, nil
 }
 
-// dial connects to the cluster and opens a session. The caller must close both.
-func (e *Environment) dial(ctx context.Context, t target) (cluster, repl.Client, error) {
-	t, err := e.resolve(t)
-	if err != nil {
-		return nil, nil, err
-	}
+// dialAddress opens a session at the address of a resolved target. The caller must close the cluster and the session.
+func (e *Environment) dialAddress(ctx context.Context, t target) (cluster, repl.Client, error) {
 	database, err := t.selected()
 	if err != nil {
 		return nil, nil, err

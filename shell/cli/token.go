@@ -14,7 +14,7 @@ func tokenCommand() command {
 		name: "token", args: "[list | revoke ID]", most: 2, actions: []string{"list", "revoke"},
 		summary: "print a token that admits one node, list the join tokens, or revoke one",
 		define: func(flags *pflag.FlagSet) action {
-			var t target
+			t := anyMember()
 			learner := flags.Bool("learner", false, "the token admits learners only")
 			ttl := flags.String("ttl", "", "lifetime of the token, `DURATION` such as 90m or 7d (default 1h)")
 			rotate := flags.Bool("rotate", false, "print a token for any number of nodes, which expires 24h after the third voter has joined, and revoke all other join tokens")

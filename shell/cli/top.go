@@ -12,7 +12,7 @@ func topCommand() command {
 	return command{
 		name: "top", summary: "list the statements that took the most time, with their scanned rows or their query plans",
 		define: func(flags *pflag.FlagSet) action {
-			var t target
+			t := anyMember()
 			var o repl.Top
 			var since string
 			flags.Var((*nonEmpty)(&since), "since",

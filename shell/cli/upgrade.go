@@ -13,7 +13,7 @@ func upgradeCommand() command {
 	return command{
 		name: "upgrade", summary: "make all nodes execute writes with the next version after their binaries were replaced; --back: the previous one",
 		define: func(flags *pflag.FlagSet) action {
-			var t target
+			t := anyMember()
 			t.flags(flags)
 			back := flags.Bool("back", false, "return to the previous version, so that the previous program can be started again")
 			return func(ctx context.Context, e *Environment, _ []string) error {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -34,7 +35,7 @@ func userCommand() command {
 		name: "user", args: "ACTION [NAME]", most: 2, actions: userActions,
 		summary: "list, add, change or remove users; print or revoke the tokens with which clients connect",
 		define: func(flags *pflag.FlagSet) action {
-			var t target
+			t := anyMember()
 			var o userOptions
 			flags.String("role", "", "permissions of the user, `ROLE`: read, write or admin (default of add: write); "+
 				"with revoke: revoke only the credentials with this role")
@@ -165,7 +166,9 @@ func (e *Environment) managesUsers(ctx context.Context, t target) bool {
 func (t target) withKeys(data string) (target, error) {
 	credential, address, err := db.KeyHolder(data)
 	if t.address == "" || t.address == defaultAddress && t.login == "" {
+		t.isImplied = t.isImplied || t.address == ""
 		t.address = address
+		t.localNode = data
 	}
 	t.held, t.data, t.login = credential, data, ""
 	return t, err
@@ -184,6 +187,10 @@ func parseTTL(flag, text string) (time.Duration, error) {
 func readToken(text string) (string, error) {
 	name, isFile := strings.CutPrefix(text, "@")
 	if !isFile {
+		_, invalid := identity.ParseUserToken(text)
+		if _, missing := os.Stat(text); invalid != nil && missing == nil {
+			return "", usageError("%s is a file, not a token: write @%[1]s to read it", text)
+		}
 		return text, nil
 	}
 	content, err := userfile.ReadFile(name)
