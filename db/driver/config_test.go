@@ -55,6 +55,8 @@ func TestParseDSNRefuses(t *testing.T) {
 		"rsqld://a/?levle=strong":            "did you mean level?",
 		"rsqld://a/?Cred=x":                  "did you mean cred?",
 		"rsqld://a/?busy_timeot=1s":          "did you mean busy_timeout?",
+		"rsqld://a/?consistency=strong":      `"consistency": the keys are busy_timeout`,
+		"rsqld://a/?sslmode=require":         `"sslmode": the keys are busy_timeout`,
 		"rsqld://a/?level=eventual":          `unknown level "eventual"`,
 		"rsqld://a/?target=follower":         `unknown target "follower"`,
 		"rsqld://a/?busy_timeout=5":          `"5" is not a positive duration`,

@@ -16,7 +16,7 @@ func (h *Handler) observe(event raft.Event) {
 	case raft.RoleChanged:
 		h.role, h.term, h.leader = e.Role, e.Term, e.Leader
 		h.updateFitness()
-		h.log.Info("role changed", "role", e.Role.String(), "term", uint64(e.Term), "leader", uint64(e.Leader), "why", e.Why)
+		h.logRole(e)
 	case raft.Voted:
 		h.log.Debug("voted", "term", uint64(e.Term), "peer", uint64(e.For))
 	case raft.Truncated:
@@ -50,6 +50,20 @@ func (h *Handler) observe(event raft.Event) {
 		h.removal.index = e.Index
 		h.log.Warn("this node was removed from the cluster", "index", uint64(e.Index))
 	}
+}
+
+// logRole logs a change of the role. A follower without a vote is called a learner, as in the list of the members.
+func (h *Handler) logRole(e raft.RoleChanged) {
+	role := e.Role.String()
+	status := h.node.Status()
+	if e.Role == raft.Follower && !status.Configuration.Voter(status.ID) {
+		role = "learner"
+	}
+	log := h.log.Info
+	if e.Why == "lost quorum" { // the cluster may accept no writes from now on
+		log = h.log.Warn
+	}
+	log("role changed", "role", role, "term", uint64(e.Term), "leader", uint64(e.Leader), "why", e.Why)
 }
 
 // ErrRemoved stops a replica that was removed from the cluster.

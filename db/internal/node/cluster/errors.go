@@ -20,7 +20,7 @@ func (cl *Cluster) NotLeader() *fault.Error {
 
 // LeaderLost returns the error of a request that was not executed because the leader could not be reached.
 func (cl *Cluster) LeaderLost(leader raft.ID, why error) *fault.Error {
-	return fault.NoLeader(fmt.Sprintf("no quorum: cannot ask the leader, node %d: %v; reads at level local still work", leader, why))
+	return fault.NoLeader(fmt.Sprintf("lost the leader %s: %v", cl.shownMember(leader), why))
 }
 
 // NoQuorum returns the error of a request that was not executed because there is no leader.

@@ -3,6 +3,7 @@ package join
 import (
 	"crypto/x509"
 	"fmt"
+	"os"
 	"strings"
 
 	"github.com/rsqld/rsqld/db/internal/node/fault"
@@ -15,13 +16,18 @@ func readToken(text string) (token identity.Token, err error) {
 	if text == "" {
 		return token, nil
 	}
-	if text, err = readArgument(text); err != nil {
+	content, err := readArgument(text)
+	if err != nil {
 		return token, fmt.Errorf("%w: reading the join token: %w; `rsqld token` prints one", fault.ErrUsage, err)
 	}
-	if token, err = identity.ParseToken(text); err != nil {
-		return token, fmt.Errorf("%w: %v", fault.ErrUsage, err)
+	token, err = identity.ParseToken(content)
+	if err == nil {
+		return token, nil
 	}
-	return token, nil
+	if _, missing := os.Stat(text); missing == nil {
+		return token, fmt.Errorf("%w: %s is a file, not a join token: write @%[2]s to read it", fault.ErrUsage, text)
+	}
+	return token, fmt.Errorf("%w: %v", fault.ErrUsage, err)
 }
 
 // IsForeignToken reports whether Config.Token is a token of another CA. A member needs no token, so its file may be

@@ -205,11 +205,13 @@ func (c *relayCall) relayLost(ctx context.Context, err error) *fault.Error {
 	} else if errors.Is(err, io.EOF) {
 		err = errors.New("it closed the session")
 	}
+	leader := c.session.server.cluster.NameOf(fmt.Sprint(uint64(c.relay.leader)))
 	switch {
 	case c.changes && err == errSilent:
-		return fault.OutcomeUnknown(fmt.Errorf("the request was cancelled, but the leader, node %d, did not confirm that in time", c.relay.leader))
+		return fault.OutcomeUnknown(
+			fmt.Errorf("the request was cancelled, but the leader %s did not confirm that in time", leader))
 	case c.changes:
-		return fault.OutcomeUnknown(fmt.Errorf("lost the leader, node %d, before its answer: %w", c.relay.leader, err))
+		return fault.OutcomeUnknown(fmt.Errorf("lost the leader %s before its answer: %w", leader, err))
 	case ctx.Err() != nil:
 		return fault.Ended(ctx)
 	}

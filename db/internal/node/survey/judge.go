@@ -72,10 +72,10 @@ func (v *View) nodeWarnings() (warnings []control.Warning) {
 		if id := raft.ID(n.ID); n.Role == control.Unreachable && !slices.Contains(v.Leaving, id) {
 			text := fmt.Sprintf("does not answer %s at %s", v.Asked, n.Address)
 			remedy := "start it, or check its UDP port; if it is lost, add another node and use `rsqld remove`"
-			if v.Configuration.Learner(id) {
-				remedy += "; if learners come and go, set cluster.remove_learners_after"
-			} else if v.lacksFormerMajority() { // no further change can begin
+			if v.tolerates() < 0 || v.lacksFormerMajority() { // no change of the members can begin
 				remedy = "start it, or check its UDP port"
+			} else if v.Configuration.Learner(id) {
+				remedy += "; if learners come and go, set cluster.remove_learners_after"
 			}
 			warnings = append(warnings, Unreachable.warnOf(n.Name, text, remedy)...)
 		}
