@@ -55,8 +55,9 @@ func withLocalFailure(line string, failure error) (w *world, tried *[]string) {
 func TestCommandsAskAnotherMember(t *testing.T) {
 	inNodeDirectory(t)
 	for _, line := range []string{
-		"nodes", "sessions", "verify", "remove n1", "transfer", "set a=b", "time", "incidents", "top", "token list", "upgrade",
-		"ca rotate", "user list", "database list", "status", "nodes --token @token", "nodes --cred rsqld-data/admin.pem",
+		"nodes", "sessions", "verify", "remove n1", "transfer", "set a=b", "time", "incidents", "top",
+		"token list", "upgrade", "ca rotate", "user list", "database list", "status",
+		"nodes --token @token", "nodes --cred rsqld-data/admin.pem",
 	} {
 		w, tried := withLocalFailure(line, driver.ErrUnreachable)
 		w.run()

@@ -86,7 +86,8 @@ func keepMemberList(ctx context.Context, n node, data string, log *slog.Logger) 
 			if err == nil {
 				written = addresses
 			} else if !hasFailed {
-				log.Warn("cannot save the list of members: while this node is down, commands may need --addr", "err", err)
+				log.Warn("cannot save the list of members: while this node is down, commands may need --addr",
+					"err", err)
 			}
 			hasFailed = err != nil
 		}

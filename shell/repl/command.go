@@ -50,7 +50,8 @@ func builtins() []Command {
 		{".eqp", "on|off", "print the query plan before the result of each statement", 1, 1, dotEQP},
 		{".print", "[TEXT]", "print a text", 0, restOfLine, dotPrint},
 		{".shell", "COMMAND", "run a command of the operating system", 1, restOfLine, dotShell},
-		{".edit", "", "change the last statement with $EDITOR, and run it; after Ctrl-C, the discarded one", 0, 0, dotEdit},
+		{".edit", "", "change the last statement with $EDITOR, and run it; after Ctrl-C, the discarded one",
+			0, 0, dotEdit},
 	}
 	return slices.Concat(commands, parameterCommands(), outputCommands(), schemaCommands(), databaseCommands(),
 		connectCommands(), clusterCommands(), watchCommands(), importCommands(), exportCommands(), restoreCommands())

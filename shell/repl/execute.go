@@ -37,7 +37,7 @@ func (s *Shell) run(ctx context.Context, name string, statement Statement) error
 		err = s.endOnce(err)
 	}
 	if err == nil && isCalledReadOnly(statement.Text) {
-		s.warnf("this transaction permits writes, because SQLite takes the word after TRANSACTION for a name: " +
+		s.warnf("this transaction permits writes, because the word after TRANSACTION is only its name: " +
 			"end it with ROLLBACK to change nothing, or connect as a user with the role read")
 	}
 	if sqltext.ParseHead(statement.Text).ChangesSchema() {

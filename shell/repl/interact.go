@@ -81,7 +81,8 @@ func (s *Shell) Interact(ctx context.Context, editor Editor) error {
 			return &Exit{ExitFailed}
 		}
 		aborts = 0
-		if splitter.Pending() && splitter.closing == "" && strings.TrimSpace(line) == `\e` { // as in psql; it is never SQL
+		// As in psql, \e edits the incomplete statement. Outside of quotes and comments, it is never SQL.
+		if splitter.Pending() && splitter.closing == "" && strings.TrimSpace(line) == `\e` {
 			s.discard(editor, splitter, "")
 		}
 		s.entered += line + "\n"

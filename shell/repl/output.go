@@ -190,7 +190,8 @@ func outputCommands() []Command {
 		{".separator", "[TEXT]", "separate values by TEXT, also in files for .import; without it as the mode does", 0, 1, dotSeparator},
 		{".records", "[on|off|auto]", "print a row of a table as lines; auto: if the table does not fit the terminal; without it on or auto in turn", 0, 1, dotRecords},
 		{".pager", "auto|on|off|COMMAND", "show each result with a pager: $PAGER, or " + DefaultPager +
-			"; auto, the default: only a query that exceeds the screen, outside of transactions", 1, restOfLine, dotPager},
+			"; auto, the default: only a query that exceeds the screen, outside of transactions",
+			1, restOfLine, dotPager},
 		{".nullvalue", "TEXT", "show NULL as TEXT", 1, 1, dotNullValue},
 		{".maxbytes", "[SIZE|off]", "limit the size of a result in mode box, table or column; default 64 MiB", 0, 1, dotMaxBytes},
 		{".output", "[FILE]", "send results to a file; '|COMMAND' sends them to a command, and no argument back to stdout", 0, 1, dotOutput},

@@ -152,7 +152,7 @@ func (p *pager) release() error {
 }
 
 // finish waits until the user has left the pager. failure is the error of the statement, or nil. The pager shows it
-// too, because the user would otherwise take the last row for the end of the result.
+// too, because the result would otherwise look complete.
 func (p *pager) finish(failure error) error {
 	if p.process == nil {
 		return p.release()

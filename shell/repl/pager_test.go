@@ -82,7 +82,7 @@ func TestWhatIsPaged(t *testing.T) {
 	}
 }
 
-// The user of a pager must not take the last row before an error for the end of the result.
+// The user of a pager must see that an error has cut the result short.
 func TestPagerShowsFailure(t *testing.T) {
 	machine.NeedsUnix(t, "sh and cat")
 	paged := filepath.Join(t.TempDir(), "paged")

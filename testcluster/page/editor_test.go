@@ -16,7 +16,8 @@ func TestEditor(t *testing.T) {
 	for _, sql := range []string{
 		"select nme from users", "select * from usres", "selct 1", "select lenght('a')", "select now()", "select * from pg_tables",
 		"insert into users(ctiy) values(1)", "select u.nam from users u", "crea table t(a)",
-		`select nme from "Users"`, "select nme, 'artist' from [users]", "select nme from artist", "select bron from users",
+		`select nme from "Users"`, "select nme, 'artist' from [users]",
+		"select nme from artist", "select bron from users",
 	} {
 		printed, err := n.command(sql+";\n", "sql")
 		_, hint, found := strings.Cut(printed, "hint: ")

@@ -39,7 +39,7 @@ func submit(s *terminal.Terminal, line string) string {
 	return s.Text(begin, s.Line())
 }
 
-// TestPagerInTerminal proves with the real less that a long result is paged, and that q and Ctrl-C return to the prompt.
+// TestPagerInTerminal proves with the real less that a long result is paged, and that q and Ctrl-C end it.
 func TestPagerInTerminal(t *testing.T) {
 	if _, err := exec.LookPath("less"); err != nil {
 		machine.Lacks(t, "the program less: %v", err)
