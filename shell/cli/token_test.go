@@ -64,7 +64,7 @@ func TestJoinTokenSources(t *testing.T) {
 
 func TestFileInPlaceOfToken(t *testing.T) {
 	path := writeFile(t, t.TempDir(), "token", "")
-	w := newWorld("nodes", "127.0.0.1:1", "--token", path)
+	w := newWorld("nodes", "--addr", "127.0.0.1:1", "--token", path)
 	w.connect = connect
 	mustContain(t, w.output(t, exitUsage), "write @"+path)
 }
