@@ -100,6 +100,9 @@ type Node struct {
 
 	// retention contains the present sizes of the log. It is nil until all parts are ready.
 	retention atomic.Pointer[disk.LogSizes]
+	// isLogYielding reports whether something else needs the space of the log.
+	isLogYielding atomic.Bool
+	catchUps      disk.CatchUps
 	// execution is the execution version after the last batch. Only the applier uses it.
 	execution uint32
 

@@ -55,8 +55,9 @@
 //     used twice in a term.
 //   - An error of the state machine pauses applying (ApplyErr). The member transfers its leadership and retries after
 //     100 ms, then after twice the time, up to 1 s, from the position that Machine.Base returns.
-//   - A leader whose disk completes no write for 1.5 s (or 5 T) transfers its leadership to a voter whose disk does.
-//     It steps down if the voters cannot show that, because they wait for entries that are only on its disk.
+//   - A leader whose disk completes no write for 1.5 s (or 5 T) transfers its leadership to a voter whose disk does,
+//     unless the caller decides that (Config.WatchesDisk). It steps down if the voters cannot show that their disks
+//     work, because they wait for entries that are only on its disk.
 //   - A leader accepts no proposals if the log cannot create its next segment (RoomErr), and transfers its leadership.
 //     Writes that the log must accept wait until there is space. A node without space, or one that the layers above
 //     declare unfit (SetFit), leads only if no other voter can.

@@ -205,6 +205,27 @@ func TestStalledDiskHandsOver(t *testing.T) {
 	})
 }
 
+// With WatchesDisk, a leader with a stalled disk stays until its caller declares it unfit.
+func TestCallerDecidesAboutStalledDisk(t *testing.T) {
+	testCluster(t, 3, func(t *testing.T, c *cluster) {
+		for id, m := range c.members {
+			c.stop(m)
+			c.start(id, func(config *replica.Config) { config.WatchesDisk = true })
+		}
+		m := c.leader()
+		c.propose(m, "a")
+		m.disk.stall()
+		c.startProposal(m, 0, "b")
+		c.pass(time.Minute)
+		if got := c.leader(); got != m {
+			t.Fatalf("%d has handed over to %d", m.id, got.id)
+		}
+		m.SetFit(false)
+		others := c.others(m)
+		c.propose(c.leader(others[0].id, others[1].id), "c")
+	})
+}
+
 // A leader steps down if all voters wait for an entry that is only on its stalled disk.
 func TestStalledLeaderHoldsNobodyBack(t *testing.T) {
 	testCluster(t, 3, func(t *testing.T, c *cluster) {

@@ -20,8 +20,6 @@ type room struct {
 	// wait for a compaction, or zero.
 	full, shrinks bool
 	since         time.Time
-	// paced is the result of Retention.Pace.
-	paced bool
 }
 
 // errFull is the reason after the log was at its limit for some time.
@@ -34,13 +32,9 @@ var errEntriesIgnored = fmt.Errorf("%w: %w", raft.ErrIgnored, errFull)
 // the leader's entries. Otherwise it accepts them, because further entries may be needed to commit those in the log.
 func (h *Handler) AtLimit(full, shrinks bool) { h.room.full, h.room.shrinks = full, shrinks }
 
-// Pace sets whether proposals must wait (Retention.Pace).
-func (h *Handler) Pace(wait bool) { h.room.paced = wait }
-
-// AcceptsProposals reports whether Propose may be called. Otherwise proposals wait, because the log is at its limit or
-// because of Pace.
+// AcceptsProposals reports whether Propose may be called. Otherwise proposals wait, because the log is at its limit.
 func (h *Handler) AcceptsProposals() bool {
-	return !h.waits() && !h.room.paced || h.room.err != nil || h.role != raft.Leader || h.err != nil
+	return !h.waits() || h.room.err != nil || h.role != raft.Leader || h.err != nil
 }
 
 func (h *Handler) waits() bool { return h.room.full && (h.room.shrinks || !h.node.Settled()) }

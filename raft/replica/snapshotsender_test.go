@@ -97,7 +97,7 @@ func (w wire) SendSnapshot(_ context.Context, to raft.ID, snapshot raft.Snapshot
 }
 
 // withVault restarts a member with snapshots and a short log.
-func (c *cluster) withVault(id raft.ID) *vault {
+func (c *cluster) withVault(id raft.ID, change ...func(*replica.Config)) *vault {
 	m := c.members[id]
 	v := &vault{machine: m.machine}
 	if m.Replica != nil {
@@ -107,6 +107,9 @@ func (c *cluster) withVault(id raft.ID) *vault {
 	c.start(id, func(config *replica.Config) {
 		config.Machine, config.Snapshots = v, wire{c.network, id}
 		config.Limits.KeepLogBytes, config.Limits.MaxLogBytes = 1, logLimit
+		for _, f := range change {
+			f(config)
+		}
 	})
 	return v
 }

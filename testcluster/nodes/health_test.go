@@ -46,6 +46,20 @@ var healthCauses = map[string]healthCause{
 		"not_ready": "n1: "}},
 	"cut link": {says: says{"link": "n2: has no connection with n3"},
 		harm: func(c *patient) { c.Network.Cut(whole.Between(2, 3), 0) }},
+	"slow join": {nodes: 1, says: says{"short_log": "n1: its log of at most 1MiB was too small for n2"},
+		configure: func(_ int, config *db.Config) { config.LogMaxBytes, config.LogSegmentBytes = 1<<20, 0 },
+		harm: func(c *patient) {
+			outlastLog := func() {
+				for range 12 {
+					c.Node(1).Exec("insert into t values(length(?) || randomblob(200000))", make([]byte, 100_000))
+				}
+			}
+			outlastLog()
+			c.Network.Throttle(whole.Between(1, 2), 500_000)
+			c.AddNode().Start()
+			time.Sleep(2 * time.Second)
+			outlastLog()
+		}},
 	"copied address": {says: says{"shared_address": "n3: has the same address as n2"}, harm: func(c *patient) {
 		c.restartWith(3, func(config *db.Config) { config.Advertise = c.Node(2).Address() })
 	}},

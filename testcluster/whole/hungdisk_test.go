@@ -152,6 +152,49 @@ func TestSlowDisksKeepTheirLeader(t *testing.T) {
 	}
 }
 
+// The followers store an entry that the leader cannot, and then stall in the next one. Neither could store a vote, so a
+// hand-over would leave the cluster without a leader.
+func TestLeaderStaysBesideStalledVoters(t *testing.T) {
+	t.Parallel()
+	Start(t, Options{}, func(c *Cluster) {
+		leader := c.Leader()
+		a := c.application(driver.Config{}, leader)
+		term := leader.db.Status().Raft.Term
+		time.AfterFunc(3*time.Second, leader.disk.hang())
+		var writing sync.WaitGroup
+		writing.Go(func() { a.timed(writeOf(1)) })
+		time.Sleep(100 * time.Millisecond)
+		for _, n := range c.Nodes() {
+			if n != leader {
+				time.AfterFunc(4*time.Second, n.disk.hang())
+			}
+		}
+		writing.Go(func() { a.timed(writeOf(1)) })
+		time.Sleep(10 * time.Second)
+		writing.Wait()
+		if now := c.Leader().db.Status().Raft.Term; now != term {
+			c.Errorf("the term has changed from %d to %d", term, now)
+		}
+	})
+}
+
+// A voter whose disk was slow a moment ago delays the hand-over of a leader whose disk hangs, but does not prevent it.
+func TestHungLeaderBesideSlowVoter(t *testing.T) {
+	t.Parallel()
+	Start(t, Options{}, func(c *Cluster) {
+		leader := c.Leader()
+		a := c.application(driver.Config{}, c.startingWith(leader)...)
+		time.AfterFunc(3*time.Second, c.Follower().disk.hang())
+		a.timed(writeOf(1))
+		time.Sleep(5 * time.Second)
+		defer leader.disk.hang()()
+		begun := time.Now()
+		a.timed(writeOf(1))
+		c.Eventually("successor", func() bool { return c.Leader() != leader })
+		c.expectWithin("the hand-over", time.Since(begun), 12*time.Second)
+	})
+}
+
 // A repair asks node 1 first, which cannot apply the newest write, and so sends nothing.
 func TestRepairLeavesHungDonor(t *testing.T) {
 	t.Parallel()

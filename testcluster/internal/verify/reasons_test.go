@@ -11,4 +11,6 @@ var reasons = []reason{
 	{"db/sqlite", "Overlay OverlayFile ErrOverlayFull NewOverlay OverlayOptions",
 		"the word view is left to SQL and to concurrent transactions"},
 	{"db/sqlite", "Change.HasIndex", "it tells whether REPLACE has made the deletion that it announces"},
+	{"raft/replica", "Config.WatchesDisk Config.LacksSpace",
+		"only the node knows the disks of the other voters, and who else needs the space of the log"},
 }

@@ -11,6 +11,8 @@
 //
 // The log normally keeps 64 MiB of entries. Its default limit is 1 GiB, or a quarter of the disk if that is less. The
 // limit rises to a tenth of the databases if that is more, but at most to four times --memory. While a member is away,
-// every node keeps up to four times the size of the databases for it. In both cases it returns to its usual size when
-// the space is needed ([ExtraLog]). --log-keep-bytes and --log-max-bytes set fixed sizes instead.
+// every node keeps up to four times the size of the databases for it. While a member catches up from a snapshot
+// ([CatchUps]), the leader's limit rises to half of the free space, also at most to four times --memory. In all cases
+// the log returns to its usual size when the space is needed ([ExtraLog]). --log-keep-bytes and --log-max-bytes set
+// fixed sizes instead.
 package disk

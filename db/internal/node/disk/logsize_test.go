@@ -25,6 +25,15 @@ func TestLogSizes(t *testing.T) {
 		{"the space is needed", defaults, LogFacts{Data: 100 * gib, IsYielding: true, IsMemberAway: true}, least},
 		{"a repair", fixed, LogFacts{Data: mib, IsRepairing: true}, LogSizes{gib, gib}},
 		{"a repair without space", defaults, LogFacts{IsYielding: true, IsRepairing: true}, least},
+		{"a peer catches up", defaults, LogFacts{IsPeerCatchingUp: true, Room: 100 * gib}, LogSizes{64 * mib, 16 * gib}},
+		{"it gets half of the space", defaults,
+			LogFacts{IsPeerCatchingUp: true, Room: 6 * gib}, LogSizes{64 * mib, 3 * gib}},
+		{"little space lowers no limit", defaults,
+			LogFacts{Data: 100 * gib, IsPeerCatchingUp: true, Room: -gib}, LogSizes{64 * mib, 10 * gib}},
+		{"an absent member does not get that space", defaults,
+			LogFacts{Data: 2 * gib, IsMemberAway: true, IsPeerCatchingUp: true, Room: 6 * gib}, LogSizes{gib, 3 * gib}},
+		{"a write needs that space", defaults, LogFacts{IsYielding: true, IsPeerCatchingUp: true, Room: 6 * gib}, least},
+		{"a flag limits a peer", fixed, LogFacts{IsPeerCatchingUp: true, Room: 100 * gib}, least},
 		{"flags", fixed, LogFacts{Data: 100 * gib, IsMemberAway: true}, least},
 	} {
 		if got := c.policy.Sizes(c.facts); got != c.want {

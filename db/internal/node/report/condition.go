@@ -20,7 +20,8 @@ import (
 )
 
 // NotReadyRemedy is the remedy for a node that is not ready, unless a more specific one is known.
-const NotReadyRemedy = "correct this cause, for which its log has details; a node that only lags catches up by itself"
+const NotReadyRemedy = "correct this cause, for which its log has details; " +
+	"if it only lags and no other warning names it, wait"
 
 // Condition describes this node for a survey of the cluster.
 func (rp *Reporter) Condition(ctx context.Context) control.Condition {
@@ -81,6 +82,12 @@ func (rp *Reporter) Findings() (found []control.Warning) {
 			"end that program, such as sqlite3, and open a backup instead")
 	}
 	add(survey.Disk, rp.disk.Warning(), "enlarge its disk, or delete rows or other files")
+	for _, repeat := range rp.catchUps.Repeats() {
+		if rp.endpoint.Connected(repeat.Peer) { // a larger log does not help a member that is down
+			text, remedy := repeat.Warning(rp.cluster.MemberName(repeat.Peer))
+			add(survey.ShortLog, text, remedy)
+		}
+	}
 	add(survey.Certificate, rp.keyring.Warning(), "let it reach a voter, which renews the certificate")
 	if failed := rp.clock.NotReady(); failed != nil {
 		add(survey.Clock, failed.Message, "synchronize its clock with NTP")

@@ -32,6 +32,7 @@ import (
 // Config contains what a Reporter depends on.
 type Config struct {
 	Address   func() string
+	CatchUps  *disk.CatchUps
 	Clock     *cluster.Clock
 	Cluster   *cluster.Cluster
 	ClusterID identity.Cluster
@@ -68,6 +69,7 @@ type Config struct {
 // Reporter describes the state of a node.
 type Reporter struct {
 	address   func() string
+	catchUps  *disk.CatchUps
 	clock     *cluster.Clock
 	cluster   *cluster.Cluster
 	clusterID identity.Cluster
@@ -117,7 +119,7 @@ func New(c Config) *Reporter {
 		judge: c.Judge, members: c.Members, incidents: c.Incidents, acceptsGaps: c.AcceptsGaps,
 		measured: c.Measured, progress: c.Progress, replica: c.Replica, self: c.Self, sessions: c.Sessions,
 		space: c.Space, stores: c.Stores, tracer: c.Tracer, uploader: c.Uploader, verifier: c.Verifier, keeper: c.Keeper,
-		version: c.Version, volume: c.Volume, wal: c.WAL, portAdvice: c.PortAdvice,
+		version: c.Version, volume: c.Volume, wal: c.WAL, portAdvice: c.PortAdvice, catchUps: c.CatchUps,
 	}
 	rp.hub = watch.NewHub(source{rp})
 	return rp

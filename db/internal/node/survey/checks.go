@@ -19,6 +19,7 @@ var (
 	FailingEntry      = declare("failing_entry")
 	Damaged           = declare("damaged")
 	Disputed          = declare("disputed")
+	ShortLog          = declare("short_log")
 	NotReady          = declare("not_ready")
 	Link              = declare("link")
 	SharedAddress     = declare("shared_address")
