@@ -102,7 +102,8 @@ type Node struct {
 	retention atomic.Pointer[disk.LogSizes]
 	// isLogYielding reports whether something else needs the space of the log.
 	isLogYielding atomic.Bool
-	catchUps      disk.CatchUps
+	// catchUps are the peers that catch up from a snapshot of this node.
+	catchUps disk.CatchUps
 	// execution is the execution version after the last batch. Only the applier uses it.
 	execution uint32
 

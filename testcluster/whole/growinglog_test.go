@@ -26,6 +26,11 @@ type slowJoin struct {
 	taken atomic.Int64
 }
 
+// usedBytes returns the size of the node's log and database.
+func (n *Node) usedBytes() int64 {
+	return n.logBytes() + n.fileBytes("main.sqlite") + n.fileBytes("main.sqlite-wal")
+}
+
 // withSlowJoin runs a test from the beginning of the transfer, which would take at least 6 s. logMaxBytes may be
 // 0 for the default.
 func withSlowJoin(t *testing.T, logMaxBytes int64, test func(*slowJoin)) {
@@ -38,7 +43,7 @@ func withSlowJoin(t *testing.T, logMaxBytes int64, test func(*slowJoin)) {
 		config.DiskSpace = func() (free, size int64, err error) {
 			free = smallDisk - j.taken.Load()
 			if n := leader.Load(); n != nil && node == n.number {
-				free -= n.logBytes() + n.fileBytes("main.sqlite") + n.fileBytes("main.sqlite-wal")
+				free -= n.usedBytes()
 			}
 			return free, smallDisk, nil
 		}
@@ -46,7 +51,8 @@ func withSlowJoin(t *testing.T, logMaxBytes int64, test func(*slowJoin)) {
 	Start(t, Options{Nodes: 1, Configure: configure}, func(c *Cluster) {
 		j.Cluster, j.leader, j.writer = c, c.Leader(), c.Admin()
 		leader.Store(j.leader)
-		c.must(j.writer.Exec("create table t(n); insert into t values(0); create table data as select randomblob(3000000)"))
+		c.must(j.writer.Exec("create table t(n); insert into t values(0)"))
+		c.must(j.writer.Exec("create table data as select randomblob(3000000)"))
 		j.write(1 << 20)
 		time.Sleep(2 * time.Second) // the log is compacted
 		c.Network.Throttle(Between(1, 2), 500_000)
@@ -134,42 +140,41 @@ func TestLearnerStopsDuringMigration(t *testing.T) {
 	})
 }
 
-// needLogSpace leaves some spare bytes beside the reserve, and inserts so many bytes that the log must shrink for them.
-func (j *slowJoin) needLogSpace(spare, bytes int64) {
+// insertBeyondLog inserts rows of 100 kB in one request, for which the log must shrink.
+func (j *slowJoin) insertBeyondLog(rows int) {
 	j.Helper()
-	const reserve = smallDisk / 8
+	time.Sleep(2 * time.Second) // the leader learns its free space
 	before := j.leader.logBytes()
-	used := before + j.leader.fileBytes("main.sqlite") + j.leader.fileBytes("main.sqlite-wal")
-	j.taken.Store(smallDisk - used - reserve - spare)
-	time.Sleep(2 * time.Second)
-	rows := bytes / 100_000
 	j.must(j.writer.Exec(fmt.Sprintf("insert into data select zeroblob(100000) from generate_series(1, %d)", rows)))
 	if after := j.leader.logBytes(); after >= before {
 		j.Errorf("the log had %d bytes, and has %d", before, after)
 	}
 }
 
+// The disk has space for a request of up to 66 rows beside a log at the usual limit.
 func TestGrownLogYieldsToRequest(t *testing.T) {
 	withSlowJoin(t, 0, func(j *slowJoin) {
 		j.grow()
-		j.needLogSpace(12<<20, 6_500_000) // with less, the limit would fall before the request
+		j.insertBeyondLog(63)
 	})
 }
 
 func TestLogOfSilentMemberYieldsToRequest(t *testing.T) {
+	const reserve, spare = smallDisk / 8, 5 << 19
 	withSlowJoin(t, 0, func(j *slowJoin) {
 		j.Network.Heal()
 		j.catchUp(j.learner)
 		time.Sleep(time.Minute)
 		j.learner.Kill()
 		j.write(usualLogLimit * 3 / 4)
-		j.needLogSpace(2<<20, 2_600_000)
+		j.taken.Store(smallDisk - j.leader.usedBytes() - reserve - spare)
+		j.insertBeyondLog(30)
 	})
 }
 
 // With an explicit limit, the snapshots repeat until the writers pause. The status and the log say so meanwhile.
 func TestJoinOutlastsExplicitLimit(t *testing.T) {
-	const limit = 1 << 20
+	const limit, cause = 1 << 20, "its log of at most 1MiB was too small for n2"
 	withSlowJoin(t, limit, func(j *slowJoin) {
 		for snapshots := 2; snapshots <= 4; snapshots++ {
 			j.must(j.writer.Exec("insert into data values(randomblob(1500000))"))
@@ -177,13 +182,11 @@ func TestJoinOutlastsExplicitLimit(t *testing.T) {
 			if bytes := j.leader.logBytes(); bytes > limit {
 				j.Fatalf("the log has %d bytes", bytes)
 			}
-			warning := fmt.Sprintf("its log of at most 1MiB was too small for n2 to catch up, which has needed %d", snapshots)
+			warning := fmt.Sprintf("%s to catch up, which has needed %d snapshots", cause, snapshots)
 			j.Eventually("warning", func() bool { return j.logged(warning) == 1 })
 		}
 		survey := j.askAt(j.leader, "survey")[0].(string)
-		for _, part := range []string{
-			"its log of at most 1MiB was too small for n2", "slow the writers", "--log-max-bytes above 1MiB", "make it lead",
-		} {
+		for _, part := range []string{cause, "slow the writers", "--log-max-bytes above 1MiB", "make it lead"} {
 			if !strings.Contains(survey, part) || j.logged(part) != 3 {
 				j.Errorf("%q was logged %d times, and the survey is %s", part, j.logged(part), survey)
 			}

@@ -48,7 +48,8 @@ func TestCatchUps(t *testing.T) {
 		}
 		begun := c.Observe(now, step.peers, step.second)
 		if c.IsAny(now) != step.isAny || !slices.Equal(c.Repeats(), step.repeats) || !slices.Equal(begun, wantBegun) {
-			t.Errorf("%s: IsAny is %t, the repeats are %v, and the new ones %v", step.name, c.IsAny(now), c.Repeats(), begun)
+			t.Errorf("%s: IsAny is %t, the repeats are %v, and the new ones %v",
+				step.name, c.IsAny(now), c.Repeats(), begun)
 		}
 	}
 }
