@@ -152,26 +152,19 @@ func TestSlowDisksKeepTheirLeader(t *testing.T) {
 	}
 }
 
-// The followers store an entry that the leader cannot, and then stall in the next one. Neither could store a vote, so a
-// hand-over would leave the cluster without a leader.
-func TestLeaderStaysBesideStalledVoters(t *testing.T) {
+// The disks stall in turn. A voter whose disk was slow a moment ago is no better leader.
+func TestStallsInTurnCauseNoElection(t *testing.T) {
 	t.Parallel()
 	Start(t, Options{}, func(c *Cluster) {
 		leader := c.Leader()
 		a := c.application(driver.Config{}, leader)
 		term := leader.db.Status().Raft.Term
-		time.AfterFunc(3*time.Second, leader.disk.hang())
-		var writing sync.WaitGroup
-		writing.Go(func() { a.timed(writeOf(1)) })
-		time.Sleep(100 * time.Millisecond)
-		for _, n := range c.Nodes() {
-			if n != leader {
-				time.AfterFunc(4*time.Second, n.disk.hang())
-			}
+		nodes := c.startingWith(leader)
+		for turn := range 9 {
+			time.AfterFunc(4*time.Second, nodes[(turn+1)%len(nodes)].disk.hang())
+			a.timed(writeOf(1))
+			time.Sleep(5 * time.Second)
 		}
-		writing.Go(func() { a.timed(writeOf(1)) })
-		time.Sleep(10 * time.Second)
-		writing.Wait()
 		if now := c.Leader().db.Status().Raft.Term; now != term {
 			c.Errorf("the term has changed from %d to %d", term, now)
 		}
