@@ -77,7 +77,7 @@ func startCommand() command {
 			var o startOptions
 			flags.StringVar(&config.Data, "data", defaultData, "data directory of the node, `DIR`")
 			flags.StringVar(&config.Listen, "listen", "", "address to listen on, `HOST[:PORT]` (default: all addresses "+
-				"if a peer is on another machine, otherwise "+db.DefaultListen+")")
+				"if a peer is on another machine, otherwise "+db.DefaultListen+", or the next free port when joining)")
 			flags.StringVar(&config.Advertise, "advertise", "", "address that peers and clients connect to, `HOST[:PORT]` "+
 				"(default: the one of --listen, the own entry of --join, or the address that reaches the peers)")
 			flags.StringSliceVar(&config.Join, "join", nil, "members of the cluster to join, or new addresses of members if all addresses have changed, `HOST[:PORT],...`")

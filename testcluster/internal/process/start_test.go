@@ -23,6 +23,9 @@ var (
 		"|Start the first node again")
 	// startsNodes matches a block whose lines keep their terminals.
 	startsNodes = regexp.MustCompile(`^(rsqld( -.*)?\n)+$`)
+	// defaultPorts matches the flags of a node that takes the next free port after 4001. The test gives it an address
+	// that it can replace, because other programs may have those ports.
+	defaultPorts = regexp.MustCompile(`--data n(\d) --join 127\.0\.0\.1 `)
 	// runsProgram matches the command that runs the program of a page in one of its languages.
 	runsProgram = regexp.MustCompile(`(?m)^(go run|node|python3) city\.\w+`)
 	// setsErr matches an unindented statement of Go whose error a page leaves unchecked.
@@ -81,7 +84,7 @@ func firstPageWith(t *testing.T, page, chosen, command string) string {
 			}[verb] + "\n"
 		case language == "sh" && startsNodes.MatchString(code):
 			for line := range strings.Lines(code) {
-				script += "node " + line
+				script += "node " + defaultPorts.ReplaceAllString(line, "--data n$1 --listen 127.0.0.1:400$1 --join 127.0.0.1:4001 ")
 			}
 		case language == "sh" && strings.HasPrefix(code, "rsqld proxy"):
 			script += "proxy " + code
@@ -122,8 +125,8 @@ func typedSession(prefix, transcript string) string {
 func completed(fragment string) string {
 	imported, statements, _ := strings.Cut(fragment, "\n")
 	return "package main\n" + imported + `
-		import ("context"; "database/sql"; "fmt")
-		var ctx, count = context.Background(), 0
+		import ("context"; "database/sql"; "fmt"; "log/slog")
+		var ctx, count, _ = context.Background(), 0, slog.Default
 		func main() {` + setsErr.ReplaceAllString(statements, "$0; if err != nil { panic(err) }") +
 		`fmt.Println(count, "cities") }` + "\n"
 }

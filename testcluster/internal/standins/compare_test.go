@@ -146,7 +146,9 @@ var builds = map[string]string{
 func manual(t *testing.T) string {
 	page, err := os.ReadFile(filepath.Join(root, "docs", "move.md"))
 	check(t, err)
-	return string(page)
+	notes, err := os.ReadFile(filepath.Join(root, "db", "standin", "DESIGN.md"))
+	check(t, err)
+	return string(page) + string(notes)
 }
 
 // compare checks the results of the stand-ins, and notes the positions of the differences that it has seen.
