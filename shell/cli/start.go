@@ -89,7 +89,7 @@ func startCommand() command {
 			flags.DurationVar(&config.ElectionTimeout, "election-timeout", 0, "`DURATION` without heartbeats after which an election may begin, the same for all voters (default 150ms, or three round trips between the voters)")
 			flags.Var((*byteSize)(&config.LogKeepBytes), "log-keep-bytes", "size of the newest entries that remain in the log for nodes that were unreachable, `SIZE` (default 64MiB, and up to --log-max-bytes while a member is away)")
 			flags.DurationVar(&config.LogKeepTime, "log-keep-time", 0, "also keep entries in the log that are younger than `DURATION` (default: only --log-keep-bytes applies)")
-			flags.Var((*byteSize)(&config.LogMaxBytes), "log-max-bytes", "maximum size of the log, `SIZE` (default 1GiB or a tenth of the data, or a quarter of a small disk)")
+			flags.Var((*byteSize)(&config.LogMaxBytes), "log-max-bytes", "maximum size of the log, `SIZE` (default 1GiB or a tenth of the data, or a quarter of a small disk; more while a node catches up)")
 			flags.Var((*byteSize)(&config.DiskReserve), "disk-reserve", "free disk space that only deletions and administration may use, `SIZE` (default 256MiB, or an eighth of a small disk)")
 			flags.Var((*byteSize)(&config.Memory), "memory", "memory that the node may use, `SIZE` like 512MiB (default a quarter of the machine or container)")
 			flags.Var((*byteSize)(&config.MaxTempBytes), "temp-max-bytes", "maximum size of the temporary files of reads and transactions, `SIZE` like 4GiB (default 4GiB, only for reads)")
