@@ -14,3 +14,6 @@ func (t *Transaction) BeginKill(why error) {
 
 // ReservedTables returns the number of tables in which ids are reserved for the current schema.
 func (h *Hold) ReservedTables() int { return len(h.m.keys.Tables(h.schema())) }
+
+// MarkEnded does the first step of Kill, which does not interrupt a view yet.
+func (t *Transaction) MarkEnded(why error) { t.markEnded(why) }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -164,4 +165,22 @@ func TestOrderedIDAfterDeletion(t *testing.T) {
 			next.Kill(errors.New("the test has ended"))
 		}
 	}
+}
+
+// An insert on a view can reserve ids after Kill has released those of its transaction.
+func TestKillOnViewReleasesIDs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLeader(t, model.NewestVersion, "create table post(id integer primary key, by); create table other(n)", 1)
+		txn.SetViewAfter(l.Manager, 0)
+		c := l.begin(concurrent)
+		c.run("insert into other values(1)", request{})
+		l.checkpoint() // so that the insert begins with a rebase
+		l.AtExecution(func() { c.MarkEnded(errKilled) })
+		c.SetRequest(txn.Request{})
+		_, _, err := c.Run(t.Context(), txn.StepOptions{}, "insert into post(by) values('A')", new(model.Arguments))
+		if !errors.Is(err, errKilled) {
+			t.Errorf("got %v", err)
+		}
+		l.finish() // it checks that no ids remain reserved
+	})
 }
