@@ -17,8 +17,8 @@ type base struct {
 	lockedTime int64
 	// isMixed reports that a shortcut has added a result from another state, so that no state may explain all of them.
 	isMixed bool
-	// hasLeft reports that a replay has begun on another state, and may have postponed the statements. The loss of a
-	// pending entry can bring this state back, but not their times.
+	// hasLeft reports that a replay has begun on another state. Even if that has failed, the times of the statements and
+	// what package autokey knows of their ids now belong to that state. So they must be validated on this one again.
 	hasLeft bool
 }
 

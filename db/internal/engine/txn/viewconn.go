@@ -92,6 +92,7 @@ func (c *viewConn) rebase() error {
 		return err
 	}
 	w.LimitSteps()
+	t.base.hasLeft = true
 	if err := (replay{t, c}).validate(state.Time); err != nil {
 		return err
 	}
