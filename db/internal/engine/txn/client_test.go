@@ -194,6 +194,9 @@ func (c *client) commit(r request) string {
 	if keptLock && errors.Is(err, txn.ErrConflict) {
 		c.l.report("lock", fmt.Sprintf("the commit of %v has a conflict under the lock", c.history))
 	}
+	if err != nil && c.Err() == nil { // a deferred foreign key is violated
+		return c.describe(err.Error())
+	}
 	if err != nil {
 		return c.describe(c.failure(err, r))
 	}

@@ -24,6 +24,8 @@ type readSet struct {
 type observed struct {
 	autokey.Executed
 	result uint64
+	// isFailedCommit marks a COMMIT that a deferred foreign key has refused. It has no step.
+	isFailedCommit bool
 	// watched is nil unless a replay may skip the statement, see skip.go.
 	watched *watchedRead
 	// trees are those of a write, and before contains the values of the session with which it has begun. Shortcuts need

@@ -110,6 +110,8 @@ func (p replay) compareAll(keys *autokey.Replay) error {
 		switch {
 		case unchanged.skips(w, o):
 			err = p.skip(o)
+		case o.isFailedCommit:
+			err = p.confirmViolation()
 		case o.GetStatement() == nil: // a savepoint has no result
 			err = w.Replay(o.Step, t.random.writes)
 		default:
@@ -147,6 +149,18 @@ func (p replay) compare(o observed, keys *autokey.Replay) error {
 		return keys.Explain(o.Executed, err)
 	}
 	return nil
+}
+
+// confirmViolation returns a conflict unless a commit would fail again after the statements so far.
+func (p replay) confirmViolation() error {
+	violation := p.conn.Writer().CheckForeignKeys()
+	switch {
+	case violation == nil:
+		return &conflict.Conflict{Subject: "a foreign key that had refused the commit"}
+	case model.Deterministic(violation):
+		return nil
+	}
+	return violation
 }
 
 // execute runs a statement, and returns the hash of its result and its error.
