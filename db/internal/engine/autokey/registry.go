@@ -173,8 +173,8 @@ func (r *Registry) Tables(s Schema) (list []writer.NewIDs) {
 }
 
 // NoteInsert finds the reservations whose id a new row has taken. A replay notices that by itself, unless the row is
-// deleted meanwhile. That matters only for AUTOINCREMENT, which never uses an id twice, so such owners are marked. by is
-// the transaction that inserts the row, or nil. The caller must hold the writer's lock.
+// deleted meanwhile. That matters only for AUTOINCREMENT, which never uses an id twice, so such owners are marked. by
+// is the transaction that inserts the row, or nil. The caller must hold the writer's lock.
 func (r *Registry) NoteInsert(u sqlite.Update, by *Tracker) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -9,16 +9,17 @@ type base struct {
 	// schema must not change under a concurrent transaction, although its results may be the same: statements that have
 	// failed to compile are not replayed, and reserved ids are safe only in the schema for which they were reserved.
 	schema autokey.Schema
-	// chain is the hash of the result chain of a state on the writer. entry is its last entry, or nil if that is known to
-	// be applied.
+	// chain is the hash of the result chain of a state on the writer. entry is its last entry, or nil if that is known
+	// to be applied.
 	chain uint64
 	entry *Pending
 	// lockedTime is speculation.lockedTime at the last call on the writer.
 	lockedTime int64
 	// isMixed reports that a shortcut has added a result from another state, so that no state may explain all of them.
 	isMixed bool
-	// hasLeft reports that a replay has begun on another state. Even if that has failed, the times of the statements and
-	// what package autokey knows of their ids now belong to that state. So they must be validated on this one again.
+	// hasLeft reports that a replay has begun on another state. Even if that has failed, the times of the statements
+	// and what package autokey knows of their ids now belong to that state. So they must be validated on this one
+	// again.
 	hasLeft bool
 }
 

@@ -121,7 +121,9 @@ func (c *client) call(r request, f func(context.Context)) {
 func (c *client) run(sql string, r request) string {
 	l := c.l
 	l.texts = append(l.texts, sql)
-	label := txn.Label{Text: uint64(len(l.texts)), Inserts: strings.HasPrefix(sql, "insert"), HasConflicted: r.takesTurns}
+	label := txn.Label{
+		Text: uint64(len(l.texts)), Inserts: strings.HasPrefix(sql, "insert"), HasConflicted: r.takesTurns,
+	}
 	mustWait := l.holder() != nil && l.holder() != c
 	isUnlocked := c.WantsView(sql)
 	c.SetRequest(txn.Request{Label: label, Provisional: !r.isFinal, IsUnlocked: isUnlocked})
@@ -232,7 +234,7 @@ func (c *client) rollback(r request) string {
 func (c *client) checkProgress() {
 	isUndisturbed := c.lastRows != txn.Label{} && c.lastEvent == c.l.events
 	if isUndisturbed && c.Conflicting() == c.lastRows {
-		c.l.report("progress", fmt.Sprintf("nothing has happened since the last result of %v, which conflicts", c.history))
+		c.l.report("progress", fmt.Sprintf("the last result of %v was outdated from the start", c.history))
 	}
 }
 

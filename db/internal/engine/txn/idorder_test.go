@@ -170,7 +170,8 @@ func TestOrderedIDAfterDeletion(t *testing.T) {
 // An insert on a view can reserve ids after Kill has released those of its transaction.
 func TestKillOnViewReleasesIDs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLeader(t, model.NewestVersion, "create table post(id integer primary key, by); create table other(n)", 1)
+		const schema = "create table post(id integer primary key, by); create table other(n)"
+		l := newLeader(t, model.NewestVersion, schema, 1)
 		txn.SetViewAfter(l.Manager, 0)
 		c := l.begin(concurrent)
 		c.run("insert into other values(1)", request{})

@@ -25,7 +25,8 @@ var (
 )
 
 // TestInterleavings interleaves transactions, single writes, the applier and faults. The commits must have the results
-// and the rows that plain SQLite has if it executes them one after the other. The leader and its clients check the rest.
+// and the rows that plain SQLite has if it executes them one after the other. The leader and its clients check the
+// rest.
 func TestInterleavings(t *testing.T) {
 	count := *seeds
 	if count == 0 {

@@ -6,9 +6,9 @@ import "github.com/rsqld/rsqld/db/internal/engine/writer"
 // lock would, the transaction keeps the write lock instead, like an exclusive one. So does a transaction that cannot be
 // replayed cheaply at all, and one that has inserted into a contended table (see package autokey).
 //
-// No entry follows from then on, so the transaction is never validated again. It must therefore be valid at that moment.
-// That is why only an ordinary call on the writer begins to keep the lock: a shortcut or a view gives up its statement
-// when mustKeepLock becomes true.
+// No entry follows from then on, so the transaction is never validated again. It must therefore be valid at that
+// moment. That is why only an ordinary call on the writer begins to keep the lock: a shortcut or a view gives up its
+// statement when mustKeepLock becomes true.
 
 const (
 	// maxReplayWork is the work of such a replay, about 1 ms. Each step of SQLite's virtual machine counts 1, as do
@@ -16,7 +16,8 @@ const (
 	maxReplayWork = 32 << 10
 	bytesPerStep  = 32
 	statementWork = 256
-	// MaxObserved is the number of statements after which a transaction keeps the lock. It bounds the replay at its commit.
+	// MaxObserved is the number of statements after which a transaction keeps the lock. It bounds the replay at its
+	// commit.
 	MaxObserved = 512
 )
 

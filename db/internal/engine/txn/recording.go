@@ -11,13 +11,14 @@ const stepOverhead = 64
 
 // recording contains the statements of a transaction so far. Restoring a copy takes the later ones back.
 type recording struct {
-	// steps will be the entry. bytes is their approximate size there, and savepoints are those that they have left open.
+	// steps will be the entry. bytes is their approximate size there, and savepoints are those that they have left
+	// open.
 	steps      []*commandpb.Step
 	bytes      int
 	savepoints savepoints
 	readSet    readSet
-	// derived has a bit for each tree in which a write has stored the time, or values from other rows. A replay can store
-	// other values there, although nobody else has changed a page of that tree.
+	// derived has a bit for each tree in which a write has stored the time, or values from other rows. A replay can
+	// store other values there, although nobody else has changed a page of that tree.
 	derived uint64
 }
 

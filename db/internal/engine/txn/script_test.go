@@ -16,8 +16,8 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 )
 
-// TestScripts runs the files in testdata, each of which shows one mechanism. After a change, -rewrite updates their
-// outputs: read the difference. Before each line of input, 10 ms pass.
+// TestScripts runs the files in testdata, each of which shows a mechanism or a rule. After a change, -rewrite updates
+// their outputs: read the difference. Before each line of input, 10 ms pass.
 //
 //	schema [views=N] [version=N]   begins a new database. Transactions take a view after N replays, or never.
 //	A, B, C [OPTION]…              sends each line as a request of that client

@@ -31,8 +31,8 @@ type viewConn struct {
 	view *view
 	// summary is the one with which the call has begun.
 	summary *summary
-	// isVirtual reports that the statement uses a virtual table. These have caches, so its pages do not show all that it
-	// has read.
+	// isVirtual reports that the statement uses a virtual table. These have caches, so its pages do not show all that
+	// it has read.
 	isVirtual bool
 	// shown has a bit for each tree from which its rows may come, and rowBytes is their size.
 	shown    uint64
