@@ -73,6 +73,21 @@ func TestProgressEndsAStatement(t *testing.T) {
 	}
 }
 
+func TestHookStopsAStatement(t *testing.T) {
+	c := inMemory(t)
+	mustExec(t, c, "CREATE TABLE t(a)")
+	rows := 0
+	c.SetUpdateHook(func(Update) {
+		rows++
+		c.Stop()
+	})
+	const insert = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100) INSERT INTO t SELECT i FROM n"
+	wantCode(t, "a stopped insert", run(c, insert), CodeInterrupt)
+	if rows != 1 {
+		t.Errorf("the statement has inserted %d rows, want 1", rows)
+	}
+}
+
 // A statement in a transaction either has its effect or returns an error, at whichever call the progress callback interrupts it.
 func TestProgressAtTheEnd(t *testing.T) {
 	c := inMemory(t)
