@@ -38,6 +38,39 @@ func (s *Stmt) Filled() []int32 { return s.opened(s.c.lib.Extended.Opcodes.OpenW
 // Searched is like Filled for those that it opens for reading, as for a subquery or a foreign key.
 func (s *Stmt) Searched() []int32 { return s.opened(s.c.lib.Extended.Opcodes.OpenRead) }
 
+// SearchedByTriggers is like Searched for the triggers of the statement and the actions of its foreign keys. It omits
+// the trees that they open only to check a foreign key.
+func (s *Stmt) SearchedByTriggers() (roots []int32) {
+	if s.handle == 0 || s.c.basic {
+		return []int32{AnyTree}
+	}
+	isTrigger := false
+	for program := range s.programs() {
+		if isTrigger {
+			roots = append(roots, s.c.lib.Extended.Opcodes.queried(program)...)
+		}
+		isTrigger = true // the program of the statement itself is first
+	}
+	return roots
+}
+
+// queried returns the root pages that a program opens for reading, apart from checks of foreign keys. Each of those
+// opens a cursor of its own, and then counts the violations.
+func (codes *Opcodes) queried(program []operation) (roots []int32) {
+	mayBeCheck := false
+	for _, o := range program {
+		switch {
+		case o.opcode == codes.OpenRead:
+			roots = append(roots, o.p2)
+			mayBeCheck = true
+		case o.opcode == codes.FkCounter && mayBeCheck:
+			roots = roots[:len(roots)-1]
+			mayBeCheck = false
+		}
+	}
+	return roots
+}
+
 // HasTriggers reports whether the statement may run a trigger or the action of a foreign key. With Options.Basic it
 // always may.
 func (s *Stmt) HasTriggers() bool {

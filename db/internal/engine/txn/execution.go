@@ -239,7 +239,7 @@ func (e *execution) write() error {
 	}
 	e.setOutcome(got)
 	o.result = e.hash.ofWrite(w, got, err)
-	write := autokey.Write{SQL: e.step.GetStatement().Sql, Queries: e.statement.queries(e.stmt)}
+	write := autokey.Write{SQL: e.step.GetStatement().Sql, HasQuery: e.statement.hasQuery}
 	uuids, keyErr := t.keys.AfterWrite(t.keyCall(e.conn), e.stmt, write)
 	if keyErr != nil {
 		return &writer.FatalError{Err: keyErr}
@@ -247,7 +247,7 @@ func (e *execution) write() error {
 	o.UUIDs = uuids
 	t.record(o)
 	usesTime := w.Conn.ClockReads() != clockReads || w.Conn.NextUUIDTime() != 0
-	if usesTime || write.Queries {
+	if usesTime || e.statement.hasQuery || e.stmt.HasTriggers() {
 		t.derived |= o.trees.written
 	}
 	if err == nil && storeErr != nil {

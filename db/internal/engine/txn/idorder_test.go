@@ -167,6 +167,43 @@ func TestOrderedIDAfterDeletion(t *testing.T) {
 	}
 }
 
+// A gap is a conflict exactly if a query could see it. The checks and actions of foreign keys cannot.
+func TestWhoSeesGaps(t *testing.T) {
+	const (
+		audit   = "create trigger audit after insert on note begin insert into other values(1); end"
+		cascade = "create table part(job references job on delete cascade)"
+		fired   = "create trigger fired after insert on note begin %s; end"
+		note    = "insert into note values(1, 4)"
+	)
+	for _, c := range []struct {
+		schema, write string
+		conflicts     bool
+	}{
+		{cascade, "delete from job where id = 1", false},
+		{cascade, "delete from job where v = 'done'", false},
+		{audit, note, false},
+		{fmt.Sprintf(fired, "insert into note values(2, 4)"), note, false},
+		{"create table tag(note references note on delete cascade)", note + "; delete from note", false},
+		{fmt.Sprintf(fired, "insert into other select count(*) from job"), note, true},
+		{fmt.Sprintf(fired, "insert into note values(2, (select id from job where id = 3))"), note, true},
+		{fmt.Sprintf(fired, "insert into other values(3 in ids)"), note, true},
+		{audit, "insert into other values(3 in ids)", true},
+		{audit, note + "; update note set id = 2 + job.id from job where job.id = 2", true},
+	} {
+		d, v := open(t, model.NewestVersion), model.SessionValues{ForeignKeys: true}
+		d.script(`create table job(id integer primary key, v); insert into job(v) values('done'), (2), (3);
+			create table note(id primary key, job references job); create view ids as select id from job;` + c.schema)
+		x := d.begin(true, v)
+		x.OrderIDs()
+		d.check(d.runAll(x, "insert into job(v) values('own');"+c.write))
+		d.script("delete from job where id = 3")
+		_, err := x.Finish(t.Context())
+		if errors.Is(err, txn.ErrConflict) != c.conflicts || (err != nil && !c.conflicts) {
+			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}
+
 // An insert on a view can reserve ids after Kill has released those of its transaction.
 func TestKillOnViewReleasesIDs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

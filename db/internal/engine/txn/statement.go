@@ -67,10 +67,6 @@ func beginsQuery(previous, t sqltext.Token) bool {
 	return previous.Is("in") && t.Text != "("
 }
 
-// queries reports whether a write may read other rows than those which it changes, apart from checking their keys. stmt
-// is the statement after its compilation.
-func (s statement) queries(stmt *sqlite.Stmt) bool { return s.hasQuery || stmt.HasTriggers() }
-
 // showsStoredRows reports whether the statement may return what earlier statements have stored.
 func (s statement) showsStoredRows(stmt *sqlite.Stmt) bool {
 	return stmt.ColumnCount() > 0 && !s.onlyAddsRows
