@@ -116,7 +116,7 @@ func (s *Shell) readCommand(ctx context.Context, line string) error {
 const defaultEditor = "vi"
 
 // dotEdit runs the last statement, or the text that was discarded after it, once the user has changed it. Without a
-// change it does nothing.
+// change it does nothing, and discarded text runs only when it is complete.
 func dotEdit(ctx context.Context, s *Shell, _ []string) error {
 	if s.reading != nil {
 		return errScript
@@ -125,6 +125,11 @@ func dotEdit(ctx context.Context, s *Shell, _ []string) error {
 	text, err := s.editText(before)
 	if err != nil || text == before {
 		return err
+	}
+	if s.discarded != "" && isIncomplete(text) { // the user may not have typed its WHERE yet
+		s.discarded = text
+		fmt.Fprintln(s.Stderr, "(the statement has no semicolon, so it has not run: press Up to continue it)")
+		return nil
 	}
 	s.last = text
 	s.discarded = ""
@@ -135,6 +140,13 @@ func dotEdit(ctx context.Context, s *Shell, _ []string) error {
 		return nil
 	}
 	return s.script(ctx, "", strings.NewReader(text))
+}
+
+// isIncomplete reports whether a text ends within a statement.
+func isIncomplete(text string) bool {
+	splitter := newInputSplitter()
+	_, err := stepsOf(splitter, text+"\n")
+	return err == nil && splitter.Pending()
 }
 
 // isOneQuery reports whether a text has one statement, which only reads.

@@ -57,6 +57,7 @@ func (s *Shell) Interact(ctx context.Context, editor Editor) error {
 	}
 	if terminal, is := editor.(*Terminal); is && !terminal.plain {
 		s.height = terminalHeight
+		s.hasTypedAhead = terminal.keyboard.hasInput
 	}
 	s.greet()
 	splitter, aborts := newInputSplitter(), 0
@@ -86,6 +87,7 @@ func (s *Shell) Interact(ctx context.Context, editor Editor) error {
 			s.discard(editor, splitter, "")
 		}
 		s.entered += line + "\n"
+		discarded := s.discarded
 		if err := s.enter(ctx, editor, splitter, line); err != nil {
 			return err
 		}
@@ -99,6 +101,9 @@ func (s *Shell) Interact(ctx context.Context, editor Editor) error {
 		if s.edited != "" {
 			s.remember(editor, s.edited)
 			s.edited = ""
+		}
+		if s.discarded != discarded { // .edit has changed it
+			offer(editor, s.discarded)
 		}
 	}
 }
@@ -120,11 +125,17 @@ func (s *Shell) discard(editor Editor, splitter *Splitter, line string) {
 	text = strings.TrimSpace(text)
 	splitter.Reset()
 	s.entered = ""
+	offer(editor, text)
+	// Up is enough for a single line, so .edit keeps the last statement then.
+	if pending.Text != "" || strings.Contains(text, "\n") {
+		s.discarded = text
+	}
+}
+
+// offer lets Up recall a text that stays out of the history file.
+func offer(editor Editor, text string) {
 	if terminal, is := editor.(*Terminal); is {
 		terminal.offer(text)
-	}
-	if text != "" && (pending.Text != "" || !isCommand(line)) {
-		s.discarded = text
 	}
 }
 

@@ -32,15 +32,17 @@ func TestPastedLines(t *testing.T) {
 // Discarded text reaches only .edit: neither the history file nor .watch gets it, nor a statement that has already run.
 func TestDiscardedText(t *testing.T) {
 	machine.NeedsUnix(t, "sh and sed")
-	t.Setenv("VISUAL", "sed -i.old s/typo/right/")
+	t.Setenv("VISUAL", "sed -i.old -e s/typo/right/ -e 's/done/;/'")
 	for typed, want := range map[string]string{
-		"select 1; select typo,|'a |b'|^C|.edit":   "select 1;|select right,\n'a \nb'",
-		`select typo|\e`:                           "select right",
-		`select 'a|\e|';`:                          "select 'a\n\\e\n';",
-		"select 1;|select typo|^C|.watch 1 1":      "select 1;|select 1;",
-		"select typo|^C|select 'typo';|.edit":      "select 'typo';|select 'right';",
-		"select 2|^C|.edit":                        "",
-		"delete from typo|^C|^C|.tables x y|.edit": "delete from right",
+		"select 1; select typo,|'a |b'done|^C|.edit":    "select 1;|select right,\n'a \nb';",
+		`delete from typo|\e`:                           "",
+		"delete from typo|^C|.edit":                     "",
+		`select typo done|\e`:                           "select right ;",
+		`select 'a|\e|';`:                               "select 'a\n\\e\n';",
+		"select 1;|select typo|^C|.watch 1 1":           "select 1;|select 1;",
+		"select typo|^C|select 'typo';|.edit":           "select 'typo';|select 'right';",
+		"select 2|^C|.edit":                             "",
+		"delete from typo done|^C|^C|.tables x y|.edit": "delete from right ;",
 	} {
 		fake, out := newFake(), &transcript{}
 		fake.prefix[""] = &answer{}

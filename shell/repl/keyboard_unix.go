@@ -133,6 +133,9 @@ func (k *keyboard) discard() (text string, isComplete bool) {
 	return unmarked.Replace(string(lineEnds(waiting))), len(waiting) <= maxPaste
 }
 
+// hasInput reports whether the user has typed a line that no prompt has read.
+func (k *keyboard) hasInput() bool { return k.inputWithin(0) }
+
 // inputWithin reports whether the terminal has input before pause has passed.
 func (k *keyboard) inputWithin(pause time.Duration) bool {
 	for end := time.Now().Add(pause); ; {

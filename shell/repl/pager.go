@@ -67,8 +67,14 @@ func (s *Shell) pagerFor(sql string) *pager {
 		return nil
 	}
 	// With -K, Ctrl-C returns to the prompt as it does without a pager. -R passes the colours.
-	options := "LESS=-KR " + cmp.Or(os.Getenv("LESS"), "-FSX")
-	return &pager{line: line, variables: []string{options}, screen: s.Stdout, width: s.width(), height: s.height()}
+	variables := []string{"LESS=-KR " + cmp.Or(os.Getenv("LESS"), "-FX")}
+	if !isSet {
+		variables = append(variables, "LESSSECURE=1") // or the "s" of a typed "select" saves the rows to a file
+	}
+	return &pager{
+		line: line, variables: variables, screen: s.Stdout, width: s.width(), height: s.height(),
+		hasTypedAhead: s.hasTypedAhead,
+	}
 }
 
 // isInstalled reports whether the program of a command line may exist. Only sh understands quotes and variables.
@@ -87,10 +93,12 @@ type pager struct {
 	// asked for the command.
 	screen        io.Writer
 	width, height int
+	// hasTypedAhead, if not nil, reports whether the next statement is waiting, which the command would take for its keys.
+	hasTypedAhead func() bool
 
-	held     []byte        // the text so far, while it fits the screen
-	process  *pagerProcess // nil before the start, and after stop
-	isBroken bool          // the command has ended without reading, so the screen gets all text
+	held       []byte        // the text so far, while it fits the screen
+	process    *pagerProcess // nil before the start, and after stop
+	isBypassed bool          // the command must not start or has ended without reading, so the screen gets all text
 }
 
 // Write never waits for the user. It returns errReaderEnded after the user has left the pager.
@@ -99,12 +107,12 @@ func (p *pager) Write(b []byte) (int, error) {
 		if err := p.stop(""); err != nil {
 			return 0, err
 		}
-		if !p.isBroken {
+		if !p.isBypassed {
 			return 0, errReaderEnded
 		}
 	}
 	switch {
-	case p.isBroken:
+	case p.isBypassed:
 		return p.screen.Write(b)
 	case p.process != nil:
 		return p.process.text.Write(b)
@@ -112,6 +120,10 @@ func (p *pager) Write(b []byte) (int, error) {
 	p.held = append(p.held, b...)
 	if p.fits() {
 		return len(b), nil
+	}
+	if p.hasTypedAhead != nil && p.hasTypedAhead() {
+		p.isBypassed = true
+		return len(b), p.release()
 	}
 	var err error
 	p.process, err = startPager(p.line, p.variables)
@@ -178,7 +190,7 @@ func (p *pager) stop(last string) (err error) {
 	case err != nil || hasRead: // the exit code says only how the user has left
 		return err
 	}
-	p.isBroken = true
+	p.isBypassed = true
 	process.text.rewind()
 	_, err = io.Copy(p.screen, process.text)
 	return err

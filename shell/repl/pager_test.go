@@ -22,6 +22,7 @@ func TestWhatIsPaged(t *testing.T) {
 		{"select r;", "", 4, toScreen},
 		{"select r;", "", 5, toPager},
 		{"select r;", "", 50_000, toPager},
+		{"select r; -- more is typed", "", 5, toScreen},
 		{"select wide;", "", 3, toPager},
 		{".timer on|select r;", "", 5, toPager},
 		{"select 1;|.edit", "", 5, toPager},
@@ -63,6 +64,7 @@ func TestWhatIsPaged(t *testing.T) {
 			Client: fake, Stdout: out, Stderr: out, Terminal: true, Mode: "list", Width: func() int { return 20 },
 		})
 		shell.height = func() int { return 5 }
+		shell.hasTypedAhead = func() bool { return strings.HasSuffix(c.typed, "more is typed") }
 		lines := strings.Split(".headers off|"+strings.ReplaceAll(c.typed, "DIR", dir)+"|^D", "|")
 		err := shell.Interact(t.Context(), &typist{lines: lines, out: out})
 		if err != nil || shell.Failures() > 0 {

@@ -104,6 +104,8 @@ type Shell struct {
 	entered  string   // the typed lines since the last first prompt
 	schema   schema
 
+	hasTypedAhead func() bool // reports whether input is waiting; nil if that is not known
+
 	discarded string // incomplete text that the user has discarded after last; only .edit may use it
 	edited    string // result of .edit in the current entry, for the history
 	queued    string // query that runs after the current command

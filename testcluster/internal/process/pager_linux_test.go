@@ -47,7 +47,8 @@ func TestPagerInTerminal(t *testing.T) {
 	t.Parallel()
 	n := New(t, "n1").Start()
 	for _, variables := range [][]string{nil, {"PAGER=less", "LESS=-X"}} {
-		s := startInTerminal(t, t.TempDir(), variables, "sql", "--data", n.Data)
+		home := t.TempDir()
+		s := startInTerminal(t, home, variables, "sql", "--data", n.Data)
 		s.Await("the start", atPrompt)
 		if shown := submit(s, rowsQuery(18)); !strings.Contains(shown, "(18 rows)") { // with the frame, 23 lines
 			t.Errorf("a result that fits is shown as\n%s", shown)
@@ -61,6 +62,7 @@ func TestPagerInTerminal(t *testing.T) {
 		for _, key := range []string{"q", "\x03"} {
 			s.Send(rowsQuery(-1) + "\r")
 			s.Await("the first page of an endless result", "row-20 ")
+			n.eventually("less to wait for a key", func(context.Context) error { return lessSleeps(home) })
 			s.Send(key)
 			if key != "q" {
 				s.Await("Ctrl-C", "interrupted")
@@ -74,6 +76,23 @@ func TestPagerInTerminal(t *testing.T) {
 			t.Errorf("the next query shows\n%s", shown)
 		}
 	}
+}
+
+// lessSleeps returns an error unless the less that runs in a directory is waiting. It misses a Ctrl-C that arrives
+// between its prompt and its read of the keyboard.
+func lessSleeps(dir string) error {
+	processes, err := filepath.Glob("/proc/[0-9]*")
+	if err != nil {
+		return err
+	}
+	for _, process := range processes {
+		cwd, cwdErr := os.Readlink(process + "/cwd")
+		stat, statErr := os.ReadFile(process + "/stat")
+		if cwdErr == nil && statErr == nil && cwd == dir && strings.Contains(string(stat), "(less) S ") {
+			return nil
+		}
+	}
+	return errors.New("less is busy, or does not run")
 }
 
 // TestSlowReader proves that the node has ended a query before the pager reads, so that its time limit cannot cut the
@@ -162,6 +181,10 @@ func TestRecallInTerminal(t *testing.T) {
 	expect(up, "7007")
 	discard("\x1b[200~select 8000\r+ 8;\x1b[201~", "+ 8;")
 	expect(up, "8008")
+	discard("stray", "stray")
+	submit(s, "select 6000")
+	expect(`\e`, "has not run")
+	expect(up+" + 1;", "7001")
 	submit(s, "select 'secret'")
 	discard("from nowhere", "nowhere")
 	discard("select 'secret' \x12", "reverse-i-search")
