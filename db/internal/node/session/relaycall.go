@@ -205,7 +205,7 @@ func (c *relayCall) relayLost(ctx context.Context, err error) *fault.Error {
 	} else if errors.Is(err, io.EOF) {
 		err = errors.New("it closed the session")
 	}
-	leader := c.session.server.cluster.NameOf(fmt.Sprint(uint64(c.relay.leader)))
+	leader := c.session.server.cluster.MemberName(c.relay.leader)
 	switch {
 	case c.changes && err == errSilent:
 		return fault.OutcomeUnknown(

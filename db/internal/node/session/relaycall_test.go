@@ -2,19 +2,37 @@ package session
 
 import (
 	"context"
+	"log/slog"
+	"path/filepath"
 	"testing"
 	"time"
 
+	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/internal/node/task"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
+// emptyCluster returns a cluster without members, in whose errors a node has only its id.
+func emptyCluster(t *testing.T) *cluster.Cluster {
+	config := engine.Config{Dir: filepath.Join(t.TempDir(), "db"), Logger: slog.New(slog.DiscardHandler)}
+	databases, err := engine.OpenSet(config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := databases.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return cluster.New(cluster.Config{Databases: databases})
+}
+
 // The leader's error is forwarded unchanged, except for errors that only this node can determine: that the leader is
 // shutting down, and why a request was cancelled.
 func TestRelayedRefusals(t *testing.T) {
-	sv := &Server{cluster: new(cluster.Cluster), life: task.NewLifetime()}
+	sv := &Server{cluster: emptyCluster(t), life: task.NewLifetime()}
 	late, cancel := context.WithDeadline(t.Context(), time.Now())
 	defer cancel()
 	never, same := sqlpb.Retry_RETRY_NEVER, sqlpb.Retry_RETRY_SAME
@@ -52,7 +70,7 @@ func TestRelayedRefusals(t *testing.T) {
 
 // After a relay breaks, the outcome of a write is unknown. A read is repeated unless the client has received rows.
 func TestRelayBroke(t *testing.T) {
-	sv := &Server{cluster: new(cluster.Cluster)}
+	sv := &Server{cluster: emptyCluster(t)}
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
 	for _, test := range []struct {
