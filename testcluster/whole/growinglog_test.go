@@ -186,7 +186,7 @@ func TestJoinOutlastsExplicitLimit(t *testing.T) {
 			j.Eventually("warning", func() bool { return j.logged(warning) == 1 })
 		}
 		survey := j.askAt(j.leader, "survey")[0].(string)
-		for _, part := range []string{cause, "slow the writers", "--log-max-bytes above 1MiB", "make it lead"} {
+		for _, part := range []string{cause, "slow the writers", "--log-max-bytes well above 1MiB", "make it lead"} {
 			if !strings.Contains(survey, part) || j.logged(part) != 3 {
 				j.Errorf("%q was logged %d times, and the survey is %s", part, j.logged(part), survey)
 			}

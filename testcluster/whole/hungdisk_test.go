@@ -4,6 +4,8 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -181,6 +183,42 @@ func TestHungLeaderBesideSlowVoter(t *testing.T) {
 		a.timed(writeOf(1))
 		time.Sleep(5 * time.Second)
 		defer leader.disk.hang()()
+		begun := time.Now()
+		a.timed(writeOf(1))
+		c.Eventually("successor", func() bool { return c.Leader() != leader })
+		c.expectWithin("the hand-over", time.Since(begun), 12*time.Second)
+	})
+}
+
+// The leader's disk completes a write every three seconds, so none hangs for long. That too ends within the same time.
+func TestCrawlingLeaderBesideSlowVoter(t *testing.T) {
+	t.Parallel()
+	Start(t, Options{}, func(c *Cluster) {
+		leader := c.Leader()
+		a := c.application(driver.Config{}, c.startingWith(leader)...)
+		time.AfterFunc(3*time.Second, c.Follower().disk.hang())
+		a.timed(writeOf(1))
+		time.Sleep(5 * time.Second)
+		begun := time.Now()
+		for c.Leader() == leader && time.Since(begun) < time.Minute {
+			release := leader.disk.hang()
+			time.AfterFunc(3*time.Second, release)
+			a.timed(writeOf(1))
+		}
+		c.expectWithin("the hand-over", time.Since(begun), 12*time.Second)
+	})
+}
+
+// A voter cannot test its disk, but has stored the entry that the leader cannot store.
+func TestHungLeaderBesideFailedProbe(t *testing.T) {
+	t.Parallel()
+	Start(t, Options{}, func(c *Cluster) {
+		leader := c.Leader()
+		a := c.application(driver.Config{}, c.startingWith(leader)...)
+		c.must(os.RemoveAll(filepath.Join(c.Follower().Dir(), "db", "tmp")))
+		release := leader.disk.hang()
+		defer release()
+		defer time.AfterFunc(20*time.Second, release).Stop()
 		begun := time.Now()
 		a.timed(writeOf(1))
 		c.Eventually("successor", func() bool { return c.Leader() != leader })

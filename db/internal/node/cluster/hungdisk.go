@@ -79,22 +79,50 @@ func (s *stopwatch) observe(now engine.FileProgress) time.Duration {
 	return s.waited
 }
 
+// episode measures for how long the log has been hanging, on and off. A dying disk may complete a write every few
+// seconds, so that no single one hangs for long.
+type episode struct {
+	// length is 0 outside of an episode. calm is the time since the log was last slow.
+	length, calm time.Duration
+}
+
+// observe returns the length of the episode, given the wait of the current write and the pause since the last call. An
+// episode begins when a write hangs, and ends when none has been slow for as long as that takes.
+func (e *episode) observe(waited, pause, limit time.Duration) time.Duration {
+	e.calm += pause
+	if waited >= limit/2 {
+		e.calm = 0
+	}
+	switch {
+	case e.calm >= limit:
+		e.length = 0
+	case e.length > 0:
+		e.length += pause
+	case waited >= limit:
+		e.length = waited
+	}
+	return e.length
+}
+
 // WatchDisk observes the log and the databases until ctx ends. It calls changed when the result of Yields changes.
 func (cl *Cluster) WatchDisk(ctx context.Context, logger *slog.Logger, changed func()) {
 	var log, reads, bulk stopwatch
 	isApproved := false // by the last answers of the voters, during which the operation may have ended
 	var computed int64
+	var trouble episode
+	var pause time.Duration
 	for {
 		status := cl.replica.Status()
 		read, other := cl.databases.ObserveFiles()
 		stored := engine.FileProgress{
 			Position: int64(status.Stable), Waits: status.Stable < status.Last.Index && cl.replica.RoomErr() == nil,
 		}
+		limit := max(hangTime, hangTimeouts*cl.replica.ElectionTimeout())
 		what, waited := "a write of its log", log.observe(stored)
+		troubled := trouble.observe(waited, pause, limit)
 		if longest := max(reads.observe(read), bulk.observe(other)/bulkFactor); longest > waited {
 			what, waited = "a database", longest
 		}
-		limit := max(hangTime, hangTimeouts*cl.replica.ElectionTimeout())
 		cl.hung.note(what, waited, limit)
 		yields := waited >= limit && (isApproved || cl.Yields())
 		if cl.hung.yields.Swap(yields) != yields {
@@ -105,9 +133,10 @@ func (cl *Cluster) WatchDisk(ctx context.Context, logger *slog.Logger, changed f
 			}
 		}
 		progress := cl.databases.LongReadProgress()
-		isApproved = waited >= limit && shouldYield(cl.askDisks(ctx, progress != computed), waited >= bulkFactor*limit)
+		isLong := max(waited, troubled) >= bulkFactor*limit
+		isApproved = waited >= limit && shouldYield(cl.askDisks(ctx, progress != computed, isLong), isLong)
 		computed = progress
-		pause := transport.UntilNext(idleStep)
+		pause = transport.UntilNext(idleStep)
 		if stored.Waits || read.Waits || other.Waits {
 			pause = hangStep
 		}
@@ -144,7 +173,10 @@ func shouldYield(voters []DiskRow, isLong bool) bool {
 
 // askDisks returns the state of each voter's disk, and tells the voters whether this node yields and whether a long
 // read computes. A node that yields also tells the learners, which may be waiting for a copy of its database.
-func (cl *Cluster) askDisks(ctx context.Context, computes bool) []DiskRow {
+//
+// After a long hang, a voter that has stored all entries which this leader cannot store is better off, however slowly it
+// answers.
+func (cl *Cluster) askDisks(ctx context.Context, computes, isLong bool) []DiskRow {
 	ctx, cancel := context.WithTimeout(ctx, cl.AnswerTimeout(hangTime/2))
 	defer cancel()
 	configuration := cl.replica.Status().Configuration
@@ -169,7 +201,19 @@ func (cl *Cluster) askDisks(ctx context.Context, computes bool) []DiskRow {
 		})
 	}
 	asking.Wait()
+	status := cl.replica.Status()
+	for i, id := range configuration.Voters {
+		if isLong && isAhead(status, id) {
+			disks[i].IsSlow = false
+		}
+	}
 	return disks[:len(configuration.Voters)]
+}
+
+// isAhead reports whether a peer has stored the whole log of a leader that has not.
+func isAhead(leader raft.Status, id raft.ID) bool {
+	hasAll := func(p raft.PeerStatus) bool { return p.ID == id && p.Alive && p.Match == leader.Last.Index }
+	return leader.Stable < leader.Last.Index && slices.ContainsFunc(leader.Peers, hasAll)
 }
 
 // AnswerDisk answers the verb disk of a member. An idle disk proves nothing, so this node first syncs a file. If that
