@@ -17,14 +17,14 @@ import (
 // scriptCase is a user's script. testdata/cases/README.md describes the files.
 type scriptCase struct {
 	name, script string
-	// The script succeeds with the releases from since to until, and with those from again on.
-	since, until, again version
+	// The script succeeds with the releases from since to until, and with those from again to last.
+	since, until, again, last version
 	// mayGrow permits further lines and further last columns.
 	mayGrow bool
 	change  change
 }
 
-var caseHeader = regexp.MustCompile(`^(\S+) since (\S+)(?: until (\S+)(?: again (\S+))?)?$`)
+var caseHeader = regexp.MustCompile(`^(\S+) since (\S+)(?: until (\S+)(?: again (\S+)(?: until (\S+))?)?)?$`)
 
 func readCases(t *testing.T) (cases []scriptCase) {
 	for _, path := range glob(t, "testdata/cases", "*.txt") {
@@ -44,15 +44,16 @@ func parseCase(text string) (c scriptCase, err error) {
 	header, body, _ := strings.Cut(text, "\n")
 	match := caseHeader.FindStringSubmatch(header)
 	if match == nil {
-		return c, fmt.Errorf("%q is not `NAME since VERSION [until VERSION [again VERSION]]`", header)
+		return c, fmt.Errorf("%q is not `NAME since VERSION [until VERSION [again VERSION [until VERSION]]]`", header)
 	}
 	since, sinceErr := parseVersion(match[2])
 	until, untilErr := parseVersion(cmp.Or(match[3], db.Version))
 	again, againErr := parseVersion(cmp.Or(match[4], db.Version))
-	if err := errors.Join(sinceErr, untilErr, againErr); err != nil {
+	last, lastErr := parseVersion(cmp.Or(match[5], db.Version))
+	if err := errors.Join(sinceErr, untilErr, againErr, lastErr); err != nil {
 		return c, err
 	}
-	c = scriptCase{name: match[1], since: since, until: until, again: again}
+	c = scriptCase{name: match[1], since: since, until: until, again: again, last: last}
 	for line := range strings.SplitSeq(body, "\n") {
 		switch note, isNote := strings.CutPrefix(line, "-- "); {
 		case !isNote:
@@ -74,7 +75,9 @@ func parseCase(text string) (c scriptCase, err error) {
 }
 
 // isOfferedBy reports whether the script succeeds with a release.
-func (c scriptCase) isOfferedBy(v version) bool { return c.since <= v && v <= c.until || c.again <= v }
+func (c scriptCase) isOfferedBy(v version) bool {
+	return c.since <= v && v <= c.until || c.again <= v && v <= c.last
+}
 
 // compare returns the difference between the output of the checkout and that of a release.
 func (c scriptCase) compare(got, want string) error {
