@@ -160,15 +160,17 @@ func TestGrownLogYieldsToRequest(t *testing.T) {
 }
 
 func TestLogOfSilentMemberYieldsToRequest(t *testing.T) {
-	const reserve, spare = smallDisk / 8, 5 << 19
+	const reserve, spare, dataBytes = smallDisk / 8, 5 << 19, 3 << 20
 	withSlowJoin(t, 0, func(j *slowJoin) {
 		j.Network.Heal()
 		j.catchUp(j.learner)
 		time.Sleep(time.Minute)
 		j.learner.Kill()
 		j.write(usualLogLimit * 3 / 4)
-		j.taken.Store(smallDisk - j.leader.usedBytes() - reserve - spare)
-		j.insertBeyondLog(30)
+		// Without space for its checkpoint, the node would be full, and the log could shrink before the request.
+		checkpoint := dataBytes - j.leader.fileBytes("main.sqlite")
+		j.taken.Store(smallDisk - j.leader.usedBytes() - checkpoint - reserve - spare)
+		j.insertBeyondLog(55)
 	})
 }
 
