@@ -175,6 +175,18 @@ func (n *Node) reached(self uint64, value func(*peer) uint64) uint64 {
 	})
 }
 
+// isQuorumWith reports whether this node and one peer are a quorum of the active configuration.
+func (n *Node) isQuorumWith(partner *peer) bool {
+	const absent, present = 0, 1
+	presence := func(p *peer) uint64 {
+		if p == partner {
+			return present
+		}
+		return absent
+	}
+	return n.reached(present, presence) == present
+}
+
 // Propose appends commands to the log, all or none, and returns the id of the first one. They are committed when
 // Ready.Commit contains their ids. They will never be executed if another entry is committed at the index of one of
 // them. If term is not zero and not the current one, Propose returns ErrTermChanged. The node retains data.
