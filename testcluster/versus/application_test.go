@@ -24,7 +24,7 @@ func TestChooseVariants(t *testing.T) {
 		want        string
 	}{
 		{nil, "tpcc", true, "[committed serializable]"},
-		{nil, "tpcc", false, "[exclusive concurrent standin]"},
+		{nil, "tpcc", false, "[exclusive concurrent linearizable standin]"},
 		{nil, "queue", false, "[exclusive concurrent]"},
 		{[]string{"standin", "committed"}, "queue", false, "[standin]"},
 		{[]string{"concurrent"}, "tpcc", true, "[]"},
@@ -114,7 +114,7 @@ func TestApplicationTable(t *testing.T) {
 		return []sample{{operations: operations, elapsed: time.Second, p50: time.Millisecond, p99: time.Second,
 			used: usage{leader}}}
 	}
-	got := applicationTable(row{"gorm", 32, false, time.Millisecond}, []standing{
+	got := applicationTable(row{"gorm", 32, "", time.Millisecond}, []standing{
 		{"P", "a", of(2000, 0), 0, 15, executions{}}, {"P", "b", of(500, 0), 321, 0, executions{}},
 		{"R", "c", of(1000, time.Second/2), 0.5, 0, executions{[2]float64{10, 4}, [2]float64{12, 20}}}}, 2)
 	want := "\n| `gorm`, 1ms to the clients, 32 clients | per second | ratio to P, a | ratio to P, b |" +

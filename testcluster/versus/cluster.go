@@ -96,12 +96,8 @@ func (c *cluster) dsn(address, database, keys string) string {
 	return "rsqld://" + c.token + "@" + address + "/" + database + "?" + keys
 }
 
-func (c *cluster) open(address string, concurrent bool) (*sql.DB, error) {
-	keys := ""
-	if concurrent {
-		keys = "txlock=concurrent"
-	}
-	return sql.Open("rsqld", c.dsn(address, "", keys))
+func (c *cluster) open(address, mode string) (*sql.DB, error) {
+	return sql.Open("rsqld", c.dsn(address, "", modeKeys[mode]))
 }
 
 func (c *cluster) createDatabase(name string, v variant) (*sql.DB, error) {

@@ -94,7 +94,7 @@ func singlePostgres(h *host, o options, dir string, rows int64) *single {
 		if err != nil {
 			return nil, nil, err
 		}
-		db, err := p.open(p.primary, false)
+		db, err := p.open(p.primary, "")
 		return p, db, err
 	}
 	return s

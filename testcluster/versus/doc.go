@@ -13,9 +13,10 @@
 //
 // The applications, such as tpcc, are mixes of transactions that contend for rows. Each has a table of its own
 // with a line for each variant: PostgreSQL at READ COMMITTED and at SERIALIZABLE, rsqld with exclusive and with
-// concurrent transactions, and for tpcc a drop-in replacement whose database has the setting always-concurrent. Each
-// variant begins with a new database. Its failures are the transactions whose first attempt has failed since then, also
-// in the warm-up. After the last round, the tables must meet the conditions of the application.
+// concurrent transactions. tpcc also runs with concurrent transactions at the level linearizable, and through a drop-in
+// replacement whose database has the setting always-concurrent. Each variant begins with a new database. Its failures
+// are the transactions whose first attempt has failed since then, also in the warm-up. After the last round, the tables
+// must meet the conditions of the application.
 //
 // With -cold GB, it measures the latencies of 500 random writes a second to one rsqld node and to one PostgreSQL
 // server, each started with none of its files in the page cache. -keep DIRECTORY keeps their databases for later runs.

@@ -26,7 +26,7 @@ type system interface {
 	// address is that of the server that accepts writes.
 	address() string
 	// open returns a pool whose connections go to an address, which is that of the system or of a proxy.
-	open(address string, concurrent bool) (*sql.DB, error)
+	open(address, mode string) (*sql.DB, error)
 	// dsn returns the name of a database at an address, with further keys.
 	dsn(address, database, keys string) string
 	// createDatabase creates an empty database for a variant, and returns a pool that reads all acknowledged writes.
@@ -83,7 +83,7 @@ func measure(s system, r row, duration time.Duration) (result sample, err error)
 		defer proxy.Close()
 		address = proxy.Addr().String()
 	}
-	db, err := s.open(address, r.concurrent)
+	db, err := s.open(address, r.mode)
 	if err != nil {
 		return result, err
 	}

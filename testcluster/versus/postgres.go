@@ -203,13 +203,13 @@ func (p *postgres) dsn(address, database, keys string) string {
 	return "postgres://postgres@" + address + "/" + database + "?" + strings.TrimSuffix("sslmode=require&"+keys, "&")
 }
 
-// open has no use for concurrent, because all transactions of PostgreSQL are.
-func (p *postgres) open(address string, _ bool) (*sql.DB, error) {
+// open ignores the mode: all transactions of PostgreSQL are concurrent, and its primary has one way to read.
+func (p *postgres) open(address, _ string) (*sql.DB, error) {
 	return sql.Open("pgx", p.dsn(address, "postgres", ""))
 }
 
 func (p *postgres) createDatabase(name string, _ variant) (*sql.DB, error) {
-	db, err := p.open(p.primary, false)
+	db, err := p.open(p.primary, "")
 	if err != nil {
 		return nil, err
 	}
@@ -234,7 +234,7 @@ func (p *postgres) used() (leader, follower time.Duration, err error) { return 0
 
 // ask reads one value from the primary.
 func (p *postgres) ask(query string, value any) error {
-	db, err := p.open(p.primary, false)
+	db, err := p.open(p.primary, "")
 	if err != nil {
 		return err
 	}

@@ -9,19 +9,26 @@ import (
 	"time"
 )
 
-const rowSyntax = `A row is WORKLOAD:CLIENTS[:concurrent][:ROUNDTRIP], such as insert:16 or tpcb:64:concurrent:1ms.
-The name of a workload selects its rows of the standard table.`
+const rowSyntax = `A row is WORKLOAD:CLIENTS[:MODE][:ROUNDTRIP], such as insert:16 or tpcb:64:concurrent:1ms.
+The modes are concurrent and linearizable. The name of a workload selects its rows of the standard table.`
+
+// modeKeys contains the keys of rsqld's DSN for each mode of a row.
+var modeKeys = map[string]string{
+	"concurrent":   "txlock=concurrent",
+	"linearizable": "level=linearizable",
+}
 
 // A row is a workload with the conditions under which it is measured.
 type row struct {
-	workload   string
-	clients    int
-	concurrent bool          // rsqld uses txlock=concurrent
-	roundTrip  time.Duration // added between the clients and the server
+	workload  string
+	clients   int
+	mode      string        // in modeKeys, or "" for the defaults of the driver
+	roundTrip time.Duration // added between the clients and the server
 }
 
 // standardRows are measured if no row is named.
-var standardRows = strings.Fields(`insert:1 insert:64 bulk:4 read:1 read:16 join:16 sorted:16 report:4
+var standardRows = strings.Fields(`insert:1 insert:64 bulk:4 read:1 read:16 read:64
+	read:1:linearizable read:16:linearizable read:64:linearizable join:16 sorted:16 report:4
 	ycsb_a:16 ycsb_e:16 large:4 create:1 create:64:concurrent:1ms tpcb:1 tpcb:64 tpcb:64:concurrent
 	smallbank:16 smallbank:16:1ms read_write:16 tpcc:32:1ms gorm:32:1ms queue:32:1ms claim:32:1ms`)
 
@@ -71,11 +78,12 @@ func parseRow(text string) (r row, err error) {
 		return r, fmt.Errorf("the number of clients must be from 1 to %d", maxClients)
 	}
 	rest := fields[2:]
-	if len(rest) > 0 && rest[0] == "concurrent" {
-		r.concurrent, rest = true, rest[1:]
+	if len(rest) > 0 && modeKeys[rest[0]] != "" {
+		r.mode = rest[0]
+		rest = rest[1:]
 	}
-	if r.concurrent && r.isApplication() {
-		return r, fmt.Errorf("%s has variants: select one with -variants concurrent", r.workload)
+	if r.mode != "" && r.isApplication() {
+		return r, fmt.Errorf("%s has variants: select one with -variants %s", r.workload, r.mode)
 	}
 	if len(rest) > 0 {
 		r.roundTrip, err = time.ParseDuration(rest[0])
@@ -89,8 +97,8 @@ func parseRow(text string) (r row, err error) {
 // String returns the text that parseRow accepts.
 func (r row) String() string {
 	text := fmt.Sprintf("%s:%d", r.workload, r.clients)
-	if r.concurrent {
-		text += ":concurrent"
+	if r.mode != "" {
+		text += ":" + r.mode
 	}
 	if r.roundTrip > 0 {
 		text += ":" + r.roundTrip.String()

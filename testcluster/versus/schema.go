@@ -40,7 +40,7 @@ func createTables(s system) error {
 			"CREATE TABLE "+b.table+"(id INTEGER PRIMARY KEY, balance BIGINT, filler TEXT)",
 			fill(b.table, b.rows, "i + 1, 0, '%84s'", ""))
 	}
-	db, err := s.open(s.address(), false)
+	db, err := s.open(s.address(), "")
 	if err != nil {
 		return err
 	}

@@ -100,8 +100,8 @@ func join(cells []string) string { return "| " + strings.Join(cells, " | ") + " 
 
 func label(r row) string {
 	text := "`" + r.workload + "`" + workloads[r.workload].detail
-	if r.concurrent {
-		text += " with `txlock=concurrent`"
+	if r.mode != "" {
+		text += " with `" + modeKeys[r.mode] + "`"
 	}
 	if r.roundTrip > 0 {
 		text += fmt.Sprintf(", %v to the clients", r.roundTrip)

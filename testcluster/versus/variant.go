@@ -30,6 +30,8 @@ var variants = []variant{
 		keys: indexesOnly + "&default_transaction_isolation=serializable"},
 	{name: "exclusive", title: "exclusive", driver: "rsqld", keys: "txlock=exclusive"},
 	{name: "concurrent", title: "concurrent", driver: "rsqld", keys: "txlock=concurrent"},
+	{name: "linearizable", title: "concurrent at `linearizable`", driver: "rsqld",
+		keys: "txlock=concurrent&level=linearizable", only: "tpcc"},
 	{name: "standin", title: "drop-in replacement with `always-concurrent`", driver: "sqlite",
 		setting: "always-concurrent", only: "tpcc"},
 }

@@ -14,9 +14,10 @@ import (
 )
 
 func TestChooseRows(t *testing.T) {
-	rows, err := chooseRows([]string{"tpcb", "read:3:2ms", "create:8:concurrent:1ms"})
-	want := []row{{"tpcb", 1, false, 0}, {"tpcb", 64, false, 0}, {"tpcb", 64, true, 0},
-		{"read", 3, false, 2 * time.Millisecond}, {"create", 8, true, time.Millisecond}}
+	rows, err := chooseRows([]string{"tpcb", "read:3:2ms", "read:2:linearizable", "create:8:concurrent:1ms"})
+	want := []row{{"tpcb", 1, "", 0}, {"tpcb", 64, "", 0}, {"tpcb", 64, "concurrent", 0},
+		{"read", 3, "", 2 * time.Millisecond}, {"read", 2, "linearizable", 0},
+		{"create", 8, "concurrent", time.Millisecond}}
 	if err != nil || !slices.Equal(rows, want) {
 		t.Errorf("got %v, %v, want %v", rows, err, want)
 	}
@@ -80,7 +81,7 @@ func TestTable(t *testing.T) {
 		return samples
 	}
 	plain := table{names: [2]string{"rsqld", "PostgreSQL 18"}}
-	got := plain.header() + plain.line(row{"tpcb", 64, true, time.Millisecond}, [2][]sample{of(9e6, 10, 3e6, 2e6), of(1000, 2e6, 2e6, 2e6)})
+	got := plain.header() + plain.line(row{"tpcb", 64, "concurrent", time.Millisecond}, [2][]sample{of(9e6, 10, 3e6, 2e6), of(1000, 2e6, 2e6, 2e6)})
 	want := "| workload | clients | rsqld, per second | PostgreSQL 18, per second | ratio |" +
 		" median, ms | 99th percentile, ms |\n|---|---|---|---|---|---|---|\n" +
 		"| `tpcb` with `txlock=concurrent`, 1ms to the clients | 64 | 1,250,000 (5–4,500,000) | 1,000,000 (500–1,000,000) |" +
