@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -173,5 +174,30 @@ func TestJoinAfterDowngrade(t *testing.T) {
 			_, err := joined.Query(driver.LevelLocal, "select * from t")
 			return err
 		})
+	})
+}
+
+// A change of the execution version ends the hashing of a node. That is no reason for a verification to fail.
+func TestVerifyDuringSwitch(t *testing.T) {
+	t.Parallel()
+	withCluster(t, whole.Options{}, func(t *testing.T, c *cluster) {
+		leader := c.leader()
+		admin, checker := c.open(leader), c.open(leader)
+		mustRun(t, admin, "create table t as select value from generate_series(1, 50000)")
+		for _, args := range [][]string{{"back"}, nil} {
+			// This follower gets both entries at once, so it cannot finish its hash between them.
+			c.Network.Cut(whole.Apart(c.Follower().Number()), 0)
+			var verifying sync.WaitGroup
+			verifying.Go(func() {
+				lines, err := control(t, checker, "verify")
+				if err != nil || strings.Count(fmt.Sprint(lines), "equal") != 3 {
+					t.Errorf("verify beside upgrade %v: %q, %v", args, lines, err)
+				}
+			})
+			time.Sleep(20 * time.Millisecond)
+			mustControl(t, admin, "upgrade", args...)
+			c.Network.Heal()
+			verifying.Wait()
+		}
 	})
 }

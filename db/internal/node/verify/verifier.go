@@ -35,6 +35,7 @@ type Config struct {
 	Endpoint  *transport.Endpoint
 	Databases *engine.Set
 	Log       *slog.Logger
+	Progress  *cluster.Progress
 	Replica   *replica.Replica
 	Self      datadir.Node
 	Stores    *store.Stores
@@ -54,6 +55,7 @@ type Verifier struct {
 	endpoint  *transport.Endpoint
 	databases *engine.Set
 	log       *slog.Logger
+	progress  *cluster.Progress
 	replica   *replica.Replica
 	self      datadir.Node
 	stores    *store.Stores
@@ -80,7 +82,7 @@ func New(c Config) *Verifier {
 	vf := &Verifier{
 		cluster: c.Cluster, databases: c.Databases, endpoint: c.Endpoint, log: c.Log, replica: c.Replica, self: c.Self,
 		stores: c.Stores, dir: c.Dir, life: c.Life, now: c.Now, healer: c.Healer, keeper: c.Keeper,
-		judging: make(chan struct{}, 1),
+		progress: c.Progress, judging: make(chan struct{}, 1),
 	}
 	vf.load(c.LastEntry)
 	return vf
@@ -98,13 +100,28 @@ const (
 
 // Run lets every member hash its content as of one entry. This node is the leader of term. hashed counts the rows that
 // all members together have hashed so far.
+//
+// A change of the execution version closes the connections that hash. If hashes are missing after one, Run begins again.
 func (vf *Verifier) Run(ctx context.Context, term raft.Term, hashed *atomic.Int64) ([]control.NodeHash, *fault.Error) {
-	hexID, index, failed := vf.propose(ctx, term, rand.Uint64()|1)
-	if failed != nil {
-		return nil, failed
+	for {
+		version := vf.databases.Default().Execution()
+		hexID, index, failed := vf.propose(ctx, term, rand.Uint64()|1)
+		if failed != nil {
+			return nil, failed
+		}
+		c := vf.judge(ctx, hexID, index, hashed)
+		if c.outcome().Result != Incomplete || !vf.hasLeft(ctx, version) {
+			return c.rows(), nil
+		}
 	}
-	c := vf.judge(ctx, hexID, index, hashed)
-	return c.rows(), nil
+}
+
+// hasLeft reports whether the cluster is known to have changed from an execution version to another one. A member may
+// apply that change before this leader does, so hasLeft first waits for the committed entries.
+func (vf *Verifier) hasLeft(ctx context.Context, version uint32) bool {
+	ctx, cancel := vf.cluster.Bounded(ctx)
+	defer cancel()
+	return vf.progress.AwaitNewest(ctx) == nil && vf.databases.Default().Execution() != version
 }
 
 // memberHash is the end of a verification on a member.
