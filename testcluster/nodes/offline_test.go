@@ -156,7 +156,8 @@ func TestRecoverSkip(t *testing.T) {
 	closeNode(t, n)
 	databases, earlier := filepath.Join(dir, "db"), t.TempDir()
 	noError(t, os.CopyFS(earlier, os.DirFS(databases)))
-	n = openWith(t, db.Config{Data: dir})
+	// A new address would be published by an entry, which could come between the two writes.
+	n = openWith(t, db.Config{Data: dir, Listen: n.Address()})
 	poison := greeted(t, n, dir)
 	poison.execute(&sqlpb.Execute{Seq: 1}, "insert into t values('poison')")
 	poison.answer().well(t, isNone)

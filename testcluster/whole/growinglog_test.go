@@ -193,10 +193,14 @@ func TestJoinOutlastsExplicitLimit(t *testing.T) {
 				j.Errorf("%q was logged %d times, and the survey is %s", part, j.logged(part), survey)
 			}
 		}
+		// A learner is ready until it lags by 5 s, so this transfer must take longer.
+		j.Network.Throttle(Between(1, 2), 50_000)
+		time.Sleep(5 * time.Second)
 		survey = j.askAt(j.learner, "survey")[0].(string) // its link is too busy for the leader's question
 		if !strings.Contains(survey, "not_ready") || strings.Contains(survey, "by itself") {
 			j.Errorf("the survey is %s", survey)
 		}
+		j.Network.Heal()
 		j.catchUp(j.learner)
 		j.awaitNoWarning()
 	})

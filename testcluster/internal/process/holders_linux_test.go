@@ -34,9 +34,10 @@ func (p *Process) restart() {
 	p.Start()
 }
 
-// nodeWithRows starts a node on a small disk, with 30 MiB in the table t and a second database.
+// nodeWithRows starts a node on a small disk, with 30 MiB in the table t and a second database. It is the only
+// voter, so it needs no long election timeout. After a restart, it would count an absent member as present for that long.
 func nodeWithRows(t *testing.T) *Process {
-	p := New(t, "n1", "--disk-reserve", "8MiB")
+	p := New(t, "n1", "--disk-reserve", "8MiB", defaultElections)
 	p.onSmallDisk(400)
 	p.foundOnSmallDisk()
 	p.manage("database", "create", "other")
