@@ -119,6 +119,10 @@ func (c *Conn) Rollback(ctx context.Context) error {
 	if c.journal != nil {
 		return c.journal.keep(ctx, func() error { return c.Rollback(ctx) })
 	}
+	if c.tx.IsAbandoned() {
+		c.tx.End()
+		return nil
+	}
 	if !c.tx.Exists() {
 		return noTransaction("rollback")
 	}

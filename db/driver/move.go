@@ -152,10 +152,23 @@ func (c *Conn) rebalance(ctx context.Context) {
 			routes.release(reserved)
 		}
 	case !c.belongsAtLeader():
-		if address := routes.home(c.position(), c.chosenAt); address != "" && c.isNear(address) {
-			c.moveWithin(ctx, c.toFollow(address), []string{address})
-		}
+		c.returnHome(ctx)
 	}
+}
+
+// returnHome moves an idle session to the first address, if that has recovered and is near. An address that seems
+// distant may only have been busy. So it gets another trial, whose probe measures it again.
+func (c *Conn) returnHome(ctx context.Context) {
+	routes := c.connector.routes
+	address := routes.home(c.position(), c.chosenAt)
+	if address == "" {
+		return
+	}
+	if !c.isNear(address) {
+		routes.left(address)
+		return
+	}
+	c.moveWithin(ctx, c.toFollow(address), []string{address})
 }
 
 // isNear reports whether an address connects before the node of this session would overtake it in a search. A search

@@ -245,6 +245,23 @@ func TestNoReturnToDistantAddress(t *testing.T) {
 	})
 }
 
+// An address that was slow when the pool began may only have been busy.
+func TestReturnToAddressThatWasSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake(3)
+		home := f.nodes[0]
+		home.dialTime = 2 * Stagger
+		c := f.open(t, Config{Addresses: []string{"n1:1", "n2:1"}})
+		if nodeAfterUse(t, c, 15*time.Second) == home.id {
+			t.Fatal("the session has moved to the slow address")
+		}
+		f.set(func() { home.dialTime = 0 })
+		if node := nodeAfterUse(t, c, time.Minute); node != home.id {
+			t.Errorf("the session stays at node %d", node)
+		}
+	})
+}
+
 // TestReturnToNearAddress proves that a pooled session returns to the first address if a new session would begin there.
 func TestReturnToNearAddress(t *testing.T) {
 	for name, dial := range map[string]struct{ before, after, others time.Duration }{

@@ -65,6 +65,9 @@ func (c *Conn) Execute(ctx context.Context, r Request) (*Results, error) {
 
 // execute executes a request that neither begins nor ends a transaction.
 func (c *Conn) execute(ctx context.Context, r Request) (*Results, error) {
+	if c.tx.IsAbandoned() {
+		c.tx.End() // a later ROLLBACK must not seem to undo this request
+	}
 	statements, err := r.pack(c.connector.config.TimeFormat)
 	if err != nil {
 		return nil, err

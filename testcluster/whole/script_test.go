@@ -74,6 +74,32 @@ func TestInterruptedScriptLeavesNoTransaction(t *testing.T) {
 	}
 }
 
+// A program may clean up after any failed script. Its ROLLBACK succeeds, unless that would claim to undo a later write.
+func TestRollbackAfterInterruptedScript(t *testing.T) {
+	withScriptPools(t, func(c *Cluster, pool, other *sql.DB) {
+		interrupt := func() {
+			execAll(c, other, "begin immediate")
+			_, err := pool.Exec("pragma foreign_keys=off; begin; savepoint s; insert into t values('a'); commit")
+			if !errors.Is(err, driver.ErrBusy) {
+				c.Fatalf("the script returns %v", err)
+			}
+			execAll(c, other, "rollback")
+		}
+		for _, next := range []string{"rollback; pragma foreign_keys=on", "insert into t values('later')"} {
+			interrupt()
+			execAll(c, pool, next)
+			if _, err := pool.Exec("rollback"); err == nil {
+				c.Errorf("a ROLLBACK succeeds after %q", next)
+			}
+		}
+		interrupt()
+		if _, err := pool.Exec("commit"); err == nil {
+			c.Error("a COMMIT succeeds")
+		}
+		expectValues(c, "later")
+	})
+}
+
 // A limit rolls the transaction back. If the script left it in the pool, all later statements would fail.
 func TestScriptBeyondLimitLeavesNoTransaction(t *testing.T) {
 	withScriptPools(t, func(c *Cluster, pool, _ *sql.DB) {

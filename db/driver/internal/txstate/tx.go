@@ -37,6 +37,8 @@ type Tx struct {
 	options    Options
 	snapshot   uint64
 	savepoints sqltext.Nesting
+	// isAbandoned is set only in the phase none.
+	isAbandoned bool
 }
 
 // Defer begins a transaction whose Begin is sent with its first statement.
@@ -88,6 +90,12 @@ func (t *Tx) Fail(cause error) { t.hasFailed, t.cause = true, cause }
 
 // End ends the transaction. Its options remain for Rewind.
 func (t *Tx) End() { *t = Tx{options: t.options} }
+
+// Abandon ends a transaction that the driver has rolled back, although the program may still mean to do that.
+func (t *Tx) Abandon() { *t = Tx{options: t.options, isAbandoned: true} }
+
+// IsAbandoned reports whether Abandon was the last event.
+func (t *Tx) IsAbandoned() bool { return t.isAbandoned }
 
 // Restore returns to a copy, after a commit or a replacement of its transaction has failed.
 func (t *Tx) Restore(earlier Tx) { *t = earlier }
