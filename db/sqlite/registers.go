@@ -141,10 +141,20 @@ func (l *Library) program(handle uintptr) []operation {
 // programs returns the program of the statement, and those of its triggers.
 func (s *Stmt) programs() iter.Seq[[]operation] {
 	return func(yield func([]operation) bool) {
-		l := s.c.lib
-		more := yield(l.program(s.handle))
-		for p := *l.Programs.of(s.handle); more && p != 0; p = at[lib.TSubProgram](p).FpNext {
-			more = yield(unsafe.Slice(at[operation](at[lib.TSubProgram](p).FaOp), at[lib.TSubProgram](p).FnOp))
+		if yield(s.c.lib.program(s.handle)) {
+			s.subprograms()(yield)
+		}
+	}
+}
+
+// subprograms returns the programs of all triggers and actions of foreign keys that the statement may run.
+func (s *Stmt) subprograms() iter.Seq[[]operation] {
+	return func(yield func([]operation) bool) {
+		for p := *s.c.lib.Programs.of(s.handle); p != 0; p = at[lib.TSubProgram](p).FpNext {
+			sub := at[lib.TSubProgram](p)
+			if !yield(unsafe.Slice(at[operation](sub.FaOp), sub.FnOp)) {
+				return
+			}
 		}
 	}
 }

@@ -38,18 +38,17 @@ func (s *Stmt) Filled() []int32 { return s.opened(s.c.lib.Extended.Opcodes.OpenW
 // Searched is like Filled for those that it opens for reading, as for a subquery or a foreign key.
 func (s *Stmt) Searched() []int32 { return s.opened(s.c.lib.Extended.Opcodes.OpenRead) }
 
-// SearchedByTriggers is like Searched for the triggers of the statement and the actions of its foreign keys. It omits
-// the trees that they open only to check a foreign key.
+// SearchedByTriggers is like Searched for the triggers of the statement. It omits the trees that are opened only for the
+// check or the action of a foreign key.
 func (s *Stmt) SearchedByTriggers() (roots []int32) {
 	if s.handle == 0 || s.c.basic {
 		return []int32{AnyTree}
 	}
-	isTrigger := false
-	for program := range s.programs() {
-		if isTrigger {
+	for program := range s.subprograms() {
+		// The first operation has the name of the trigger, and the action of a foreign key has no name.
+		if program[0].p4 != 0 {
 			roots = append(roots, s.c.lib.Extended.Opcodes.queried(program)...)
 		}
-		isTrigger = true // the program of the statement itself is first
 	}
 	return roots
 }

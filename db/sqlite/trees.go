@@ -6,23 +6,43 @@ import "math"
 // Several can share a bit. All bits are set for a virtual table, for a field of the header such as user_version, and
 // with Options.Basic.
 func (s *Stmt) Trees() (used, written uint64) {
-	codes := &s.c.lib.Extended.Opcodes
 	if s.handle == 0 || s.c.basic {
 		return math.MaxUint64, math.MaxUint64
 	}
 	for program := range s.programs() {
-		for i := range program {
-			switch o := &program[i]; o.opcode {
-			case codes.OpenRead, codes.ReopenIdx:
-				used |= 1 << (o.p2 & 63)
-			case codes.OpenWrite:
-				written |= 1 << (o.p2 & 63)
-			case codes.Clear:
-				written |= 1 << (o.p1 & 63)
-			case codes.VOpen, codes.VUpdate, codes.ReadCookie, codes.SetCookie:
-				return math.MaxUint64, math.MaxUint64
-			}
+		reads, writes := s.c.lib.Extended.Opcodes.trees(program)
+		used |= reads | writes
+		written |= writes
+	}
+	return used, written
+}
+
+// WrittenByTriggers returns the bits of Trees for the tables and indexes that the triggers of the statement and the
+// actions of its foreign keys write.
+func (s *Stmt) WrittenByTriggers() (written uint64) {
+	if s.handle == 0 || s.c.basic {
+		return math.MaxUint64
+	}
+	for program := range s.subprograms() {
+		_, writes := s.c.lib.Extended.Opcodes.trees(program)
+		written |= writes
+	}
+	return written
+}
+
+// trees returns the bits of the trees that one program opens for reading and for writing.
+func (codes *Opcodes) trees(program []operation) (read, written uint64) {
+	for i := range program {
+		switch o := &program[i]; o.opcode {
+		case codes.OpenRead, codes.ReopenIdx:
+			read |= 1 << (o.p2 & 63)
+		case codes.OpenWrite:
+			written |= 1 << (o.p2 & 63)
+		case codes.Clear:
+			written |= 1 << (o.p1 & 63)
+		case codes.VOpen, codes.VUpdate, codes.ReadCookie, codes.SetCookie:
+			return math.MaxUint64, math.MaxUint64
 		}
 	}
-	return used | written, written
+	return read, written
 }

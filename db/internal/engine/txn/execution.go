@@ -247,8 +247,10 @@ func (e *execution) write() error {
 	o.UUIDs = uuids
 	t.record(o)
 	usesTime := w.Conn.ClockReads() != clockReads || w.Conn.NextUUIDTime() != 0
-	if usesTime || e.statement.hasQuery || e.stmt.HasTriggers() {
+	if usesTime || e.statement.hasQuery {
 		t.derived |= o.trees.written
+	} else {
+		t.derived |= e.stmt.WrittenByTriggers() // they cannot alter the values that the statement itself stores
 	}
 	if err == nil && storeErr != nil {
 		// SQLite cannot undo the statement alone, and its client must not commit changes whose rows it has lost.

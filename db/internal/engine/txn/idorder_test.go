@@ -174,6 +174,9 @@ func TestWhoSeesGaps(t *testing.T) {
 		cascade = "create table part(job references job on delete cascade)"
 		fired   = "create trigger fired after insert on note begin %s; end"
 		note    = "insert into note values(1, 4)"
+		owned   = `create table owner(id primary key); alter table job add owner references owner on delete cascade;
+			create index owners on job(owner); insert into owner values(1); update job set owner = 1 where id = 1`
+		counted = "create trigger counted after delete on job begin insert into other select count(*) from job; end"
 	)
 	for _, c := range []struct {
 		schema, write string
@@ -181,6 +184,8 @@ func TestWhoSeesGaps(t *testing.T) {
 	}{
 		{cascade, "delete from job where id = 1", false},
 		{cascade, "delete from job where v = 'done'", false},
+		{owned, "delete from owner", false},
+		{owned + ";" + counted, "delete from owner", true},
 		{audit, note, false},
 		{fmt.Sprintf(fired, "insert into note values(2, 4)"), note, false},
 		{"create table tag(note references note on delete cascade)", note + "; delete from note", false},
