@@ -1,0 +1,28 @@
+package sim
+
+import (
+	"testing"
+	"time"
+)
+
+// A leader can still be handing over when the faults end. If the core counted as recovered then, checkStability would
+// take the election that follows for one without a reason.
+func TestRecoveryAwaitsTransfer(t *testing.T) {
+	w := newWorld(Options{Seed: 1, Duration: time.Second, adjust: func(s *swarm) {
+		s.voters = 3
+		s.pause = time.Hour // between two faults
+	}})
+	written := make([]int, len(w.clients))
+	w.run(5 * time.Second)
+	if reason := w.missing(w.nodes, written); reason != "" {
+		t.Fatalf("before the transfer: %s", reason)
+	}
+	w.transfer(0)
+	if w.missing(w.nodes, written) == "" {
+		t.Error("the core counts as recovered during a transfer")
+	}
+	w.run(w.now + time.Second)
+	if reason := w.missing(w.nodes, written); reason != "" || w.violation != nil {
+		t.Errorf("after the transfer: %q, %v", reason, w.violation)
+	}
+}
