@@ -8,6 +8,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/shell/repl"
+	"github.com/rsqld/rsqld/transport/identity"
 )
 
 // fallback lets another member answer a command if the node on this machine does not. All copies of a target share it.
@@ -45,7 +46,7 @@ func (e *Environment) dial(ctx context.Context, t target) (cluster, repl.Client,
 	switch {
 	case others == "":
 		return nil, nil, fmt.Errorf("%w; to ask another node, use --addr HOST:PORT", err)
-	case t.fallback == nil:
+	case t.fallback == nil, errors.Is(err, identity.ErrUntrusted): // the user may mean the cluster of that other node
 		return nil, nil, fmt.Errorf("%w; to ask another member, use --addr %s", err, others)
 	}
 	t.address = others

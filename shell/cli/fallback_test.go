@@ -16,6 +16,7 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/transport/identity"
 )
 
 const (
@@ -86,6 +87,16 @@ func TestCommandsAskOnlyTheirNode(t *testing.T) {
 	w, tried := withLocalFailure("nodes", errors.Join(driver.ErrUnreachable, &driver.Error{Class: driver.ClassDenied}))
 	if said := w.output(t, exitUsage); len(*tried) != 1 || strings.Contains(said, "--addr") {
 		t.Errorf("after a refusal, it tries %q and says %s", *tried, said)
+	}
+}
+
+// If a node of another cluster has the local address, it is unknown which cluster the user means.
+func TestStrangerAtLocalAddress(t *testing.T) {
+	inNodeDirectory(t)
+	w, tried := withLocalFailure("remove n1", errors.Join(driver.ErrUnreachable, identity.ErrUntrusted))
+	mustContain(t, w.output(t, exitUsage), "not trusted", "use --addr "+otherMember)
+	if len(*tried) != 1 {
+		t.Errorf("it tries %q", *tried)
 	}
 }
 

@@ -75,6 +75,7 @@ var transactionNotes = map[driver.TxState]string{
 // runSteps runs steps until one fails or the user interrupts them, and returns those that have not begun.
 func (s *Shell) runSteps(ctx context.Context, steps []step) (rest []step, err error) {
 	for failures := s.failures; len(steps) > 0 && err == nil; steps = steps[1:] {
+		s.hasNextStep = len(steps) > 1
 		switch next := steps[0]; {
 		case s.interrupted(ctx):
 			return steps, errInterrupted

@@ -134,7 +134,14 @@ func (k *keyboard) discard() (text string, isComplete bool) {
 }
 
 // hasInput reports whether the user has typed a line that no prompt has read.
-func (k *keyboard) hasInput() bool { return k.inputWithin(0) }
+func (k *keyboard) hasInput() bool {
+	if k.isReading { // the reader holds mu until the next line
+		return k.inputWithin(0)
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return len(bytes.TrimSpace(k.in)) > 0 || k.inputWithin(0)
+}
 
 // inputWithin reports whether the terminal has input before pause has passed.
 func (k *keyboard) inputWithin(pause time.Duration) bool {

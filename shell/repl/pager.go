@@ -59,6 +59,9 @@ func (s *Shell) pagerFor(sql string) *pager {
 	if s.height == nil || s.height() == 0 || !sqltext.IsSelect(sql) || s.Client.Transaction() != driver.TxNone {
 		return nil
 	}
+	if s.hasNextStep { // it would wait for the user, whose Ctrl-C in the pager would skip it
+		return nil
+	}
 	line, isSet := os.LookupEnv("PAGER")
 	if !isSet {
 		line = "less"

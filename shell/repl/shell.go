@@ -105,6 +105,7 @@ type Shell struct {
 	schema   schema
 
 	hasTypedAhead func() bool // reports whether input is waiting; nil if that is not known
+	hasNextStep   bool        // the current entry continues after the step that runs
 
 	discarded string // incomplete text that the user has discarded after last; only .edit may use it
 	edited    string // result of .edit in the current entry, for the history
