@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/raft"
+	"github.com/rsqld/rsqld/raft/replica"
 )
 
 // catchUpMemory is how long a peer still counts as catching up after it was last seen to do so. The leader's status
@@ -21,6 +22,9 @@ type CatchUps struct {
 	// seen is the last time at which a peer was catching up.
 	seen    time.Time
 	repeats []Repeat
+	// excused counts the snapshots that each peer had installed before its last absence. The leader may drop the
+	// entries of an absent peer in any case, so the limit is not to blame for its next snapshot.
+	excused map[raft.ID]int
 }
 
 // Repeat describes a peer that has installed a snapshot and needed another, because the log did not continue it.
@@ -38,18 +42,24 @@ func (c *CatchUps) Observe(now time.Time, peers []raft.PeerStatus, limit int64) 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var repeats []Repeat
+	excused := make(map[raft.ID]int)
 	for _, p := range peers {
-		snapshots := p.Snapshots
 		isReceiving := p.State == "snapshot"
+		excused[p.ID] = min(c.excused[p.ID], p.Snapshots)
+		if !isReceiving && time.Duration(p.SinceAck)*replica.Tick >= catchUpMemory {
+			excused[p.ID] = p.Snapshots
+		}
+		installed := p.Snapshots - excused[p.ID]
+		snapshots := installed
 		if isReceiving {
 			snapshots++
 		}
-		if isReceiving || (p.Alive && snapshots > 0) {
+		if isReceiving || (p.Alive && p.Snapshots > 0) {
 			c.seen = now
 		}
 		known := slices.IndexFunc(c.repeats, func(r Repeat) bool { return r.Peer == p.ID })
 		switch {
-		case p.Snapshots == 0: // it has caught up, or receives its first snapshot
+		case installed == 0: // it has caught up, or receives its first snapshot
 		case known >= 0 && c.repeats[known].Snapshots >= snapshots:
 			repeats = append(repeats, c.repeats[known])
 		case snapshots > 1:
@@ -59,6 +69,7 @@ func (c *CatchUps) Observe(now time.Time, peers []raft.PeerStatus, limit int64) 
 		}
 	}
 	c.repeats = repeats
+	c.excused = excused
 	return begun
 }
 

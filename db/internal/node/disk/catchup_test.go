@@ -18,6 +18,7 @@ func TestCatchUps(t *testing.T) {
 		return []raft.PeerStatus{{ID: 4, State: "replicate", Snapshots: installed, Alive: true}}
 	}
 	away := []raft.PeerStatus{{ID: 4, State: "stranded", Snapshots: 1}}
+	gone := []raft.PeerStatus{{ID: 4, State: "probe", Snapshots: 1, SinceAck: 3000}}
 	var c CatchUps
 	for _, step := range []struct {
 		name    string
@@ -40,6 +41,11 @@ func TestCatchUps(t *testing.T) {
 		{"it has caught up", 165, follows(0), false, nil, false},
 		{"a later repeat", 166, receives(1), true, []Repeat{{4, 2, 166}}, true},
 		{"it is removed, or this node does not lead", 196, nil, false, nil, false},
+		{"it is silent for 30 s after a snapshot", 200, gone, false, nil, false},
+		{"its absence causes the next one", 201, receives(1), true, nil, false},
+		{"the limit causes a third", 202, receives(2), true, []Repeat{{4, 2, 202}}, true},
+		{"it has caught up again", 232, follows(0), false, nil, false},
+		{"its absence is forgotten", 233, receives(1), true, []Repeat{{4, 2, 233}}, true},
 	} {
 		now := time.Unix(step.second, 0)
 		var wantBegun []Repeat
