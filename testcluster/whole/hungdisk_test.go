@@ -209,6 +209,22 @@ func TestCrawlingLeaderBesideSlowVoter(t *testing.T) {
 	})
 }
 
+// Each write of the leader's log ends just after it has begun to count as hanging. The other disks are healthy.
+func TestLeaderWithRepeatedStalls(t *testing.T) {
+	t.Parallel()
+	Start(t, Options{}, func(c *Cluster) {
+		leader := c.Leader()
+		a := c.application(driver.Config{}, c.startingWith(leader)...)
+		begun := time.Now()
+		for c.Leader() == leader && time.Since(begun) < time.Minute {
+			time.AfterFunc(1600*time.Millisecond, leader.disk.hang())
+			a.timed(writeOf(1))
+			time.Sleep(150 * time.Millisecond)
+		}
+		c.expectWithin("the hand-over", time.Since(begun), 6*time.Second)
+	})
+}
+
 // A voter cannot test its disk, but has stored the entry that the leader cannot store.
 func TestHungLeaderBesideFailedProbe(t *testing.T) {
 	t.Parallel()

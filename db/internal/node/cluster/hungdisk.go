@@ -32,9 +32,12 @@ const (
 	bulkFactor = 6
 	// slowMemory is how long a voter reports that its disk has been slow.
 	slowMemory = 30 * time.Second
-	// The disk is observed at intervals of hangStep while an operation runs, and otherwise of idleStep.
+	// The disk is observed at intervals of hangStep while an operation runs or one was slow lately, and otherwise of
+	// idleStep.
 	hangStep = 250 * time.Millisecond
 	idleStep = time.Second
+	// yieldDelay is how long after the limit a node yields: one step to notice the operation, and one to ask the voters.
+	yieldDelay = 2 * hangStep
 	// yieldTime is how long the message of a member that yields is valid.
 	yieldTime = hangTime
 )
@@ -108,6 +111,9 @@ func (e *episode) observe(waited, pause, limit time.Duration) time.Duration {
 func (cl *Cluster) WatchDisk(ctx context.Context, logger *slog.Logger, changed func()) {
 	var log, reads, bulk stopwatch
 	isApproved := false // by the last answers of the voters, during which the operation may have ended
+	// isSuspect reports that this node leads, and that its disk was slow before the current write of its log. Such a
+	// node makes up for yieldDelay. Otherwise all writers could wait for one write after another that hangs only briefly.
+	isSuspect := false
 	var computed int64
 	var trouble episode
 	var pause time.Duration
@@ -123,8 +129,12 @@ func (cl *Cluster) WatchDisk(ctx context.Context, logger *slog.Logger, changed f
 		if longest := max(reads.observe(read), bulk.observe(other)/bulkFactor); longest > waited {
 			what, waited = "a database", longest
 		}
-		cl.hung.note(what, waited, limit)
-		yields := waited >= limit && (isApproved || cl.Yields())
+		own := cl.hung.note(what, waited, limit)
+		if log.waited == 0 {
+			isSuspect = status.Role == raft.Leader && own.WasSlow
+		}
+		hangs := waited >= limit || (isSuspect && log.waited >= limit-yieldDelay)
+		yields := hangs && (isApproved || cl.Yields())
 		if cl.hung.yields.Swap(yields) != yields {
 			if changed(); yields {
 				logger.Warn("the disk hangs: other nodes take over", "node", cl.self.Node, "waiting", what)
@@ -133,11 +143,11 @@ func (cl *Cluster) WatchDisk(ctx context.Context, logger *slog.Logger, changed f
 			}
 		}
 		progress := cl.databases.LongReadProgress()
-		isLong := max(waited, troubled) >= bulkFactor*limit
-		isApproved = waited >= limit && shouldYield(cl.askDisks(ctx, progress != computed, isLong), isLong)
+		isLong := waited >= limit && max(waited, troubled) >= bulkFactor*limit
+		isApproved = hangs && shouldYield(cl.askDisks(ctx, progress != computed, isLong), isLong)
 		computed = progress
 		pause = transport.UntilNext(idleStep)
-		if stored.Waits || read.Waits || other.Waits {
+		if stored.Waits || read.Waits || other.Waits || own.WasSlow {
 			pause = hangStep
 		}
 		if !task.Sleep(ctx, pause) {
@@ -146,8 +156,8 @@ func (cl *Cluster) WatchDisk(ctx context.Context, logger *slog.Logger, changed f
 	}
 }
 
-// note records the longest wait for the disk of this node.
-func (h *hungDisks) note(what string, waited, limit time.Duration) {
+// note records the longest wait for the disk of this node, and returns the state of that disk.
+func (h *hungDisks) note(what string, waited, limit time.Duration) DiskRow {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.own.IsSlow = waited >= limit/2; h.own.IsSlow {
@@ -157,6 +167,7 @@ func (h *hungDisks) note(what string, waited, limit time.Duration) {
 	if waited >= limit {
 		h.hang = fmt.Sprintf("its disk hangs: %s gets no answer", what)
 	}
+	return h.own
 }
 
 // shouldYield reports whether the voters can do without a node whose disk hangs, and which cannot even store a vote. A
