@@ -30,7 +30,7 @@ func TestChooseRows(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"":                      "the workloads are bulk, create, gorm",
+		"":                      "the workloads are bulk, claim, create",
 		"inserts:1":             "the workloads are",
 		"insert:":               "clients",
 		"insert:0":              "clients",
