@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
@@ -20,6 +21,8 @@ type writers struct {
 	each      int // number of writers in a database
 	stop      chan struct{}
 	group     sync.WaitGroup
+	// pace, if it is set, permits one insert for each tick.
+	pace atomic.Pointer[time.Ticker]
 
 	next  atomic.Int64
 	acked progress
@@ -74,6 +77,9 @@ func (w *writers) write(writer int) {
 // session inserts keys until an error other than ErrNoQuorum or ErrOutcomeUnknown.
 func (w *writers) session(c *driver.Conn, writer int) error {
 	for !harness.IsClosed(w.stop) {
+		if pace := w.pace.Load(); pace != nil {
+			<-pace.C
+		}
 		key := w.next.Add(1)
 		ctx, cancel := context.WithTimeout(context.Background(), harness.Patience)
 		_, err := harness.Query(ctx, c, driver.LevelSession, "insert into written values(?, ?)", key, writer)
