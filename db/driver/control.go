@@ -119,9 +119,9 @@ func (c *Conn) sequence(ctx context.Context, parts []Request, isStrict bool) (*R
 	isLeftOpen := all.failure != nil && begin >= 0 && c.tx.Exists()
 	if isLeftOpen && (isStrict || c.isAbandoned(parts[begin:], all.failure)) { // the next user of a pool would join it
 		c.journal.end()
-		_ = c.Rollback(ctx)                      // it always ends the transaction, and the caller receives the error of the text
-		if !isStrict && !IsOutage(all.failure) { // SQLite might have left it open
-			c.tx.Abandon()
+		_ = c.Rollback(ctx) // it always ends the transaction, and the caller receives the error of the text
+		if !isStrict && !IsOutage(all.failure) {
+			c.tx.Abandon() // SQLite might have left it open, so the program may send ROLLBACK
 		}
 		if begin == 0 { // nothing of the text remains
 			all.failure = c.commitError(all.failure)

@@ -38,8 +38,8 @@ func (s *Stmt) Filled() []int32 { return s.opened(s.c.lib.Extended.Opcodes.OpenW
 // Searched is like Filled for those that it opens for reading, as for a subquery or a foreign key.
 func (s *Stmt) Searched() []int32 { return s.opened(s.c.lib.Extended.Opcodes.OpenRead) }
 
-// SearchedByTriggers is like Searched for the triggers of the statement. It omits the trees that are opened only for the
-// check or the action of a foreign key.
+// SearchedByTriggers is like Searched for the triggers of the statement. It omits the trees that are opened only for
+// the check or the action of a foreign key.
 func (s *Stmt) SearchedByTriggers() (roots []int32) {
 	if s.handle == 0 || s.c.basic {
 		return []int32{AnyTree}

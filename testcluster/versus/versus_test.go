@@ -81,7 +81,8 @@ func TestTable(t *testing.T) {
 		return samples
 	}
 	plain := table{names: [2]string{"rsqld", "PostgreSQL 18"}}
-	got := plain.header() + plain.line(row{"tpcb", 64, "concurrent", time.Millisecond}, [2][]sample{of(9e6, 10, 3e6, 2e6), of(1000, 2e6, 2e6, 2e6)})
+	got := plain.header() + plain.line(row{"tpcb", 64, "concurrent", time.Millisecond},
+		[2][]sample{of(9e6, 10, 3e6, 2e6), of(1000, 2e6, 2e6, 2e6)})
 	want := "| workload | clients | rsqld, per second | PostgreSQL 18, per second | ratio |" +
 		" median, ms | 99th percentile, ms |\n|---|---|---|---|---|---|---|\n" +
 		"| `tpcb` with `txlock=concurrent`, 1ms to the clients | 64 | 1,250,000 (5–4,500,000) | 1,000,000 (500–1,000,000) |" +

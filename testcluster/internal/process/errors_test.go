@@ -108,7 +108,7 @@ func TestGarbage(t *testing.T) {
 	leader := LeaderOf(t, nodes...)
 	before, resident := TermOf(t, leader), Memory(t, leader, "VmRSS")
 	w := startWriters(t, 2, leader)
-	// Each write takes about 1 KiB until the caches are full, so on a fast machine the writes alone would exceed the limit.
+	// Each write takes about 1 KiB until the caches are full, so fast writers alone would exceed the limit.
 	w.pace.Store(time.NewTicker(5 * time.Millisecond))
 	w.awaitAcks(100)
 	sent := throwGarbage(t, duration, nodes...)

@@ -35,7 +35,7 @@ func (p *Process) restart() {
 }
 
 // nodeWithRows starts a node on a small disk, with 30 MiB in the table t and a second database. It is the only
-// voter, so it needs no long election timeout. After a restart, it would count an absent member as present for that long.
+// voter, so it needs no long election timeout. After a restart, it counts an absent member as present for that long.
 func nodeWithRows(t *testing.T) *Process {
 	p := New(t, "n1", "--disk-reserve", "8MiB", defaultElections)
 	p.onSmallDisk(400)

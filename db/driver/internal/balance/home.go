@@ -37,8 +37,8 @@ func (p *place) awaitsProof(now time.Time) bool {
 	return !p.trial.begun.IsZero() && min(now.Sub(p.trial.begun), now.Sub(p.recovered)) >= p.trial.length
 }
 
-// Left begins a trial of an address instead of which a session uses another one: it is too slow, or the session has lost
-// its stream there. If the session was idle, that loss is all that a client notices of a restart.
+// Left begins a trial of an address that a session does not use, because it is too slow or the stream to it was lost.
+// If the session was idle, that loss is all that a client notices of a restart.
 func (t *Table) Left(address string, now time.Time) {
 	if p := t.place(address); p != nil {
 		p.trial.begin(now)

@@ -112,7 +112,7 @@ func (cl *Cluster) WatchDisk(ctx context.Context, logger *slog.Logger, changed f
 	var log, reads, bulk stopwatch
 	isApproved := false // by the last answers of the voters, during which the operation may have ended
 	// isSuspect reports that this node leads, and that its disk was slow before the current write of its log. Such a
-	// node makes up for yieldDelay. Otherwise all writers could wait for one write after another that hangs only briefly.
+	// node makes up for yieldDelay. Otherwise all writers could wait through an endless series of short hangs.
 	isSuspect := false
 	var computed int64
 	var trouble episode

@@ -101,7 +101,7 @@ const (
 // Run lets every member hash its content as of one entry. This node is the leader of term. hashed counts the rows that
 // all members together have hashed so far.
 //
-// A change of the execution version closes the connections that hash. If hashes are missing after one, Run begins again.
+// A change of the execution version closes the connections that hash. If hashes are then missing, Run begins again.
 func (vf *Verifier) Run(ctx context.Context, term raft.Term, hashed *atomic.Int64) ([]control.NodeHash, *fault.Error) {
 	for {
 		version := vf.databases.Default().Execution()
