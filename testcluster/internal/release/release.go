@@ -64,6 +64,10 @@ var All = []Release{
 		Commit: "c27b45cfb273a39e39e073a3e9ab363431f38c59", Version: "0.8.0", Execution: 9,
 		Databases: true, ArchiveKey: true, Outages: true, BackupAll: true, Logins: true, Journals: true,
 	},
+	{
+		Commit: "561f5bf74ae1f069953146995927614c36895d0d", Version: "0.9.0", Execution: 10,
+		Databases: true, ArchiveKey: true, Outages: true, BackupAll: true, Logins: true, Journals: true,
+	},
 }
 
 // Newest returns the last release.
