@@ -17,3 +17,6 @@ func (h *Hold) ReservedTables() int { return len(h.m.keys.Tables(h.schema())) }
 
 // MarkEnded does the first step of Kill, which does not interrupt a view yet.
 func (t *Transaction) MarkEnded(why error) { t.markEnded(why) }
+
+// FindsQuery reports whether the transaction reads far enough into a write to find its query.
+func (t *Transaction) FindsQuery(text string) bool { return t.describe(text).hasQuery }

@@ -193,3 +193,14 @@ func TestDeferral(t *testing.T) {
 		d.apply(d.finish(x, v))
 	}
 }
+
+func TestOnlyConcurrentTransactionsScanWrites(t *testing.T) {
+	d := open(t, model.NewestVersion)
+	for _, isConcurrent := range []bool{true, false} {
+		x := d.begin(isConcurrent, model.SessionValues{})
+		if found := x.FindsQuery("insert into t values(1), ((select a from other))"); found != isConcurrent {
+			t.Errorf("concurrent: %t, and the query is found: %t", isConcurrent, found)
+		}
+		x.Kill(errors.New("the test has ended it"))
+	}
+}
