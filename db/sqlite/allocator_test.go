@@ -125,3 +125,31 @@ func TestOpenWithoutMemory(t *testing.T) {
 		}
 	}
 }
+
+// A connection opens in the last free slot of the allocator. The next one fails with an error that permits a retry.
+func TestAllSlotsTaken(t *testing.T) {
+	b := memory.New(memory.Least)
+	for usedSlots.Load() < int64(len(threads)-1) {
+		tls, thread, err := newThread(Newest, &b.Requests, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer tls.Close()
+		defer endThread(thread)
+	}
+	o := Options{Create: true, Memory: &b.Requests}
+	last, err := Open(":memory:", o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = Open(":memory:", o)
+	if !errors.Is(err, memory.ErrExhausted) || !strings.Contains(err.Error(), "4096 connections") {
+		t.Errorf("beyond the last slot, the error is %v", err)
+	}
+	if err := last.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if got := ask(t, mustOpen(t, ":memory:", o), "SELECT 1"); got != "1" {
+		t.Errorf("in the freed slot, a connection answers %q", got)
+	}
+}
