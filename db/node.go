@@ -134,7 +134,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 		measured: new(measure.Counters), journal: new(watch.Journal), tracer: new(watch.Tracer), fuse: durable.NewFuse(),
 	}
 	n.log = slog.New(n.journal.Handler(full.Logger.Handler()))
-	if limit := descriptors.Limit(); limit < descriptors.Low {
+	if limit := full.fileLimit; limit < descriptors.Low {
 		n.log.Warn("the limit for open files is low: raise it to 65536 with ulimit -n or LimitNOFILE",
 			"limit", limit, "connections", full.Limits.Connections, "http_connections", descriptors.Divide(limit).HTTP,
 			"readers", full.MaxReaders, "open_databases", full.maxOpen)
