@@ -1,9 +1,13 @@
 package nodes_test
 
 import (
+	"context"
 	"fmt"
+	"log/slog"
+	"math"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -26,6 +30,12 @@ type listedStatement struct {
 	Statement string `column:"statement"`
 	Scanned   int64  `column:"scanned,null"`
 	Plan      string `column:"plan,optional"`
+}
+
+type timedStatement struct {
+	Statement string  `column:"statement"`
+	Seconds   float64 `column:"seconds"`
+	Waited    float64 `column:"waited"`
 }
 
 // rowWith returns the only row of a verb that contains a text.
@@ -79,6 +89,69 @@ func TestSessionsShowWaits(t *testing.T) {
 		rowWith[listedStatement](t, operator, absent, "statements")
 		rowWith[listedStatement](t, operator, absent, "plans")
 	})
+}
+
+// Whichever statement of a program waits for the write lock, top and the slow log show that time, and only once.
+func TestTopShowsLockWaits(t *testing.T) {
+	t.Parallel()
+	const held, insert = 2 * time.Second, "insert into t values(1)"
+	for name, program := range map[string][]string{
+		"a single write": {insert},
+		"deferred":       {"begin", insert, "commit"},
+		"immediate":      {"begin immediate", insert, "commit"},
+		"concurrent":     {"begin concurrent", insert, "commit"},
+	} {
+		for place, offset := range map[string]int{"the leader": 0, "a follower": 1} {
+			t.Run(name+" at "+place, func(t *testing.T) {
+				var slow slowLog
+				o := whole.Options{Nodes: 2, Configure: func(_ int, config *db.Config) {
+					config.SlowStatement = time.Second
+					config.Logger = slog.New(&slow)
+				}}
+				withCluster(t, o, func(t *testing.T, c *cluster) {
+					holder, waiter := c.open(c.leader()), c.open((c.leader()+offset)%2)
+					mustRun(t, holder, "create table t(a)")
+					mustRun(t, holder, "begin immediate")
+					mustRun(t, holder, "delete from t")
+					released := make(chan error, 1)
+					time.AfterFunc(held, func() { released <- holder.Commit(t.Context()) })
+					for _, sql := range program {
+						mustRun(t, waiter, sql)
+					}
+					noError(t, <-released)
+					all, err := typed.Query[timedStatement](t.Context(), typed.New(holder.Control), "statements")
+					noError(t, err)
+					var waited, seconds float64
+					for _, listed := range all {
+						waited += listed.Waited
+						seconds += listed.Seconds
+					}
+					for what, got := range map[string]float64{"waited": waited, "seconds": seconds, "log": slow.seconds()} {
+						if math.Abs(got-held.Seconds()) > 0.2 {
+							t.Errorf("%s has %.2f s, want %v: %+v", what, got, held, all)
+						}
+					}
+				})
+			})
+		}
+	}
+}
+
+// slowLog is a log that only adds up the waits of slow statements.
+type slowLog struct{ waited atomic.Int64 }
+
+func (l *slowLog) Enabled(context.Context, slog.Level) bool { return true }
+func (l *slowLog) WithAttrs([]slog.Attr) slog.Handler       { return l }
+func (l *slowLog) WithGroup(string) slog.Handler            { return l }
+func (l *slowLog) seconds() float64                         { return time.Duration(l.waited.Load()).Seconds() }
+
+func (l *slowLog) Handle(_ context.Context, r slog.Record) error {
+	for a := range r.Attrs {
+		if r.Message == "slow statement" && a.Key == "waited" {
+			l.waited.Add(int64(a.Value.Duration()))
+		}
+	}
+	return nil
 }
 
 func TestTopExplainsMissingIndex(t *testing.T) {

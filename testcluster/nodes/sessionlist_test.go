@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/testcluster/whole"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -77,6 +79,45 @@ func TestSessions(t *testing.T) {
 					t.Errorf("%q was cancelled", wrong)
 				}
 			}
+		}
+	})
+}
+
+// The operator's cancel ends a read-only transaction at any node, and it never reads newer rows. The client's own
+// cancellation of a read keeps the snapshot.
+func TestCancelReadOnlyTransaction(t *testing.T) {
+	t.Parallel()
+	withCluster(t, whole.Options{}, func(t *testing.T, c *cluster) {
+		const count = "select count(*) from t"
+		const endless = "with recursive n(i) as (select 1 union all select i+1 from n) select zeroblob(100000) from n"
+		operator := c.open(c.leader())
+		mustRun(t, operator, "create table t(a)")
+		for i := range c.nodes {
+			reader := c.open(i)
+			noError(t, reader.BeginTransaction(t.Context(), driver.TxOptions{ReadOnly: true}))
+			before := mustRun(t, reader, count)
+			mustRun(t, operator, "insert into t values(1)")
+			unread, err := reader.Execute(t.Context(), driver.Request{SQL: endless})
+			noError(t, err)
+			noError(t, unread.Close())
+			if got := mustRun(t, reader, count); !slices.Equal(got, before) {
+				t.Errorf("after its own cancellation, the client reads %v, want %v", got, before)
+			}
+
+			mustControl(t, operator, "cancel", rowWith[listedSession](t, operator, "in a transaction", "sessions").ID)
+			for range 2 {
+				got, err := run(t, reader, driver.Request{SQL: count})
+				if failed, is := errors.AsType[*driver.Error](err); !is || failed.Class != driver.ClassCancelled {
+					t.Errorf("after cancel, the client reads %v, %v", got, err)
+				}
+			}
+			noError(t, reader.Rollback(t.Context()))
+			time.Sleep(time.Second) // its node applies the insert
+			noError(t, reader.BeginTransaction(t.Context(), driver.TxOptions{ReadOnly: true}))
+			if got := mustRun(t, reader, count); slices.Equal(got, before) {
+				t.Errorf("the next transaction still reads %v", got)
+			}
+			noError(t, reader.Commit(t.Context()))
 		}
 	})
 }
