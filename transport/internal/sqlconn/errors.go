@@ -40,14 +40,14 @@ func Explain(err error) error {
 	return fmt.Errorf("%w: %w", ErrLost, err)
 }
 
-// explainDial returns the reason why a client could not connect.
-func explainDial(ctx context.Context, address string, err error) error {
+// explainDial returns the reason why a client could not connect. The caller names the address.
+func explainDial(ctx context.Context, err error) error {
 	var operation *net.OpError
 	switch {
 	case IsRefused(err):
-		return fmt.Errorf("%w: no process listens at %s", ErrUnreachable, address)
+		return fmt.Errorf("%w: no process listens there", ErrUnreachable)
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return fmt.Errorf("%w at %s: is rsqld running there?", ErrUnreachable, address)
+		return fmt.Errorf("%w: is rsqld running there?", ErrUnreachable)
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case errors.As(err, &operation) && operation.Op == "remote error":

@@ -18,11 +18,11 @@ func TestExplainDial(t *testing.T) {
 		io.EOF: ErrUnreachable,
 	} {
 		ctx, cancel := context.WithCancel(t.Context())
-		if got := explainDial(ctx, "127.0.0.1:1", cause); !errors.Is(got, want) {
+		if got := explainDial(ctx, cause); !errors.Is(got, want) {
 			t.Errorf("%v: got %v, want %v", cause, got, want)
 		}
 		cancel()
-		if got := explainDial(ctx, "127.0.0.1:1", cause); got != context.Canceled {
+		if got := explainDial(ctx, cause); got != context.Canceled {
 			t.Errorf("%v after the caller has given up: %v", cause, got)
 		}
 	}
