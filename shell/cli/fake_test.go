@@ -148,6 +148,8 @@ type fakeCluster struct {
 	pings   int
 	// answer returns the rows of a request, or nil for none.
 	answer func(ctx context.Context, request driver.Request) ([][]any, error)
+	// refuseControl is the error of all control commands, or nil.
+	refuseControl error
 	// rows contains the answers to control commands. Without an answer the result is the request.
 	rows map[string][][]any
 	// transaction is the state of the transaction in all sessions.
@@ -192,6 +194,9 @@ func (f *fakeClient) Execute(ctx context.Context, request driver.Request) (repl.
 func (f *fakeClient) Control(ctx context.Context, verb string, args ...string) (repl.Results, error) {
 	words := strings.Join(append([]string{verb}, args...), " ")
 	f.cluster.control = append(f.cluster.control, words)
+	if f.cluster.refuseControl != nil {
+		return nil, f.cluster.refuseControl
+	}
 	if verb == "health" {
 		return nil, &driver.Error{Class: driver.ClassNoQuorum, Message: "no quorum", Offset: -1}
 	}

@@ -45,7 +45,7 @@ func restoreCommand() command {
 				case isDirectory(args[0]):
 					return usageError("%s is a directory: give a file, or use --all for the directory of `rsqld backup --all`", args[0])
 				}
-				return e.restore(ctx, t, args[0], "", *yes)
+				return e.restore(ctx, t, repl.Restore{Path: args[0], Yes: *yes})
 			}
 		},
 	}
@@ -56,11 +56,13 @@ func isDirectory(path string) bool {
 	return err == nil && info.IsDir()
 }
 
-// restore replaces a database by a SQLite file. It asks the user unless yes is set. shown replaces the path in messages, unless
-// it is empty.
-func (e *Environment) restore(ctx context.Context, t target, file, shown string, yes bool) error {
-	options := repl.Options{Confirm: e.confirm, Stdin: e.Stdin, RestoreName: shown}
-	err := e.perform(ctx, t, options, repl.Restore{Path: file, Yes: yes})
+// restore replaces a database by a SQLite file.
+func (e *Environment) restore(ctx context.Context, t target, o repl.Restore) error {
+	options := repl.Options{Confirm: e.confirm, Stdin: e.Stdin}
+	if o.FromCluster { // the file is a temporary one
+		options.RestoreName = archivedCopy
+	}
+	err := e.perform(ctx, t, options, o)
 	if name, _ := t.selected(); name != "" && errors.Is(err, driver.ErrNoDatabase) {
 		return usageError("a restore creates no database, `rsqld database create %s` does: %w", name, err)
 	}

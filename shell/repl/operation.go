@@ -14,7 +14,8 @@ type Operation interface {
 // Perform runs an operation as the only command of a script. It prints an error, and returns an *Exit for it.
 func (s *Shell) Perform(ctx context.Context, o Operation) error {
 	s.keep, s.reading = false, new(reading)
-	defer func() { s.reading = nil }()
+	s.operation = o
+	defer func() { s.reading, s.operation = nil, nil }()
 	err := s.runFlushed(ctx, func(ctx context.Context) error { return o.run(ctx, s) })
 	return s.exitOf(s.fail(Statement{}, "", errors.Join(err, s.sink().flush())))
 }
