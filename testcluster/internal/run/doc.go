@@ -22,7 +22,8 @@
 //     shows all that the tests print, as it comes. Otherwise a line counts the finished tests every ten seconds.
 //   - bin/NAME.json receives the events of go test -json, and bin/repeat a command for each failure.
 //   - The job fails if a test fails, or if none has passed. It retries nothing.
-//   - Every test runs, unless --cached lets go test skip the packages that are unchanged since they passed.
+//   - Every test runs, unless --cached lets go test skip the packages that are unchanged since they passed, or
+//     --quick skips the tests in omitted.txt.
 //   - The temporary files of the tests are removed at the end, also after Ctrl-C.
 //
 // # Kinds of tests

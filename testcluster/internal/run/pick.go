@@ -4,6 +4,7 @@ import (
 	_ "embed"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -28,7 +29,7 @@ func flagFor(kind, dir string) (string, error) {
 		return "-test.run=" + exactly(names), err
 	case "fast":
 		var names []string
-		for pkg, slow := range slowTests() {
+		for pkg, slow := range testsIn(slowList) {
 			if strings.HasSuffix(filepath.ToSlash(dir), "/"+pkg) {
 				names = append(names, slow...)
 			}
@@ -43,10 +44,24 @@ func exactly(names []string) string { return "^(" + strings.Join(names, "|") + "
 //go:embed slow.txt
 var slowList string
 
-// slowTests returns the tests in slow.txt by the directory of their package.
-func slowTests() map[string][]string {
+//go:embed omitted.txt
+var omittedList string
+
+// omittedTests returns the names in omitted.txt. Unlike a kind, they are skipped in all packages by the flag -skip,
+// because go test caches no result of a program that it starts through the job launch.
+func omittedTests() []string {
+	var names []string
+	for _, ofPackage := range testsIn(omittedList) {
+		names = append(names, ofPackage...)
+	}
+	slices.Sort(names) // another order would be another key of the cache
+	return names
+}
+
+// testsIn returns the tests of a list by the directory of their package.
+func testsIn(list string) map[string][]string {
 	tests := map[string][]string{}
-	for line := range strings.Lines(slowList) {
+	for line := range strings.Lines(list) {
 		if words := strings.Fields(line); len(words) > 0 && words[0] != "#" {
 			tests[words[0]] = append(tests[words[0]], words[1:]...)
 		}

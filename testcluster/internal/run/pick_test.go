@@ -3,6 +3,8 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -59,23 +61,47 @@ func TestNoSilentSkip(t *testing.T) {
 	}
 }
 
-func TestSlowTestsExist(t *testing.T) {
-	for pkg, slow := range slowTests() {
-		files, err := filepath.Glob(filepath.Join("../../..", pkg, "*_test.go"))
+// packagesOfTests returns the directories of the packages that have a test, by its name.
+func packagesOfTests(t *testing.T) map[string][]string {
+	t.Chdir("../../..")
+	files, err := sources("_test.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	declaration := regexp.MustCompile(`(?m)^func (Test\w+)\(`)
+	packages := map[string][]string{}
+	for _, file := range files {
+		source, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
-		var all strings.Builder
-		for _, file := range files {
-			source, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			all.Write(source)
+		for _, found := range declaration.FindAllStringSubmatch(string(source), -1) {
+			packages[found[1]] = append(packages[found[1]], filepath.ToSlash(filepath.Dir(file)))
 		}
-		for _, name := range slow {
-			if !strings.Contains(all.String(), "\nfunc "+name+"(") {
-				t.Errorf("slow.txt lists %s, which %s does not have", name, pkg)
+	}
+	return packages
+}
+
+func TestListedTestsExist(t *testing.T) {
+	packages := packagesOfTests(t)
+	for file, list := range map[string]string{"slow.txt": slowList, "omitted.txt": omittedList} {
+		for pkg, names := range testsIn(list) {
+			for _, name := range names {
+				if !slices.Contains(packages[name], pkg) {
+					t.Errorf("%s lists %s, which %s does not have", file, name, pkg)
+				}
+			}
+		}
+	}
+}
+
+// The flag -skip applies to all packages, so it would also omit a namesake that nobody has chosen.
+func TestOnlyListedTestsAreOmitted(t *testing.T) {
+	packages, listed := packagesOfTests(t), testsIn(omittedList)
+	for _, name := range omittedTests() {
+		for _, pkg := range packages[name] {
+			if !slices.Contains(listed[pkg], name) {
+				t.Errorf("omitted.txt would also omit %s of %s: rename one, or list both", name, pkg)
 			}
 		}
 	}
