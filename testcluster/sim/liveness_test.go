@@ -26,3 +26,29 @@ func TestRecoveryAwaitsTransfer(t *testing.T) {
 		t.Errorf("after the transfer: %q, %v", reason, w.violation)
 	}
 }
+
+// A leader that is paused when the faults end has heard nobody for long, and has had no time to notice that. The seed
+// decides whether it belongs to the core.
+func TestPausedLeaderGetsTime(t *testing.T) {
+	for seed := range uint64(10) {
+		w := newWorld(Options{Seed: seed, Duration: time.Second, adjust: func(s *swarm) {
+			s.voters = 3
+			s.pause = time.Hour // between two faults
+		}})
+		w.run(5 * time.Second)
+		for _, n := range w.nodes {
+			n.paused = w.now + time.Hour
+		}
+		w.run(w.now + 2*w.silence())
+		for _, n := range w.nodes { // so no message precedes the next tick
+			n.mail = nil
+			n.proposals = nil
+			n.reads = nil
+			n.tick = false
+		}
+		w.checkLiveness()
+		if w.violation != nil {
+			t.Errorf("seed %d: %v", seed, w.violation)
+		}
+	}
+}
