@@ -69,7 +69,9 @@ func TestOnlyForeignFilesGetAdviceOnActions(t *testing.T) {
 		{`restore --yes "` + file + `"`, true},
 	} {
 		w := withNodes(test.line)
-		w.variables = map[string]string{"RSQLD_ADDR": n.Address(), "RSQLD_CRED": filepath.Join(config.Data, "admin.pem")}
+		w.variables = map[string]string{
+			"RSQLD_ADDR": n.Address(), "RSQLD_CRED": filepath.Join(config.Data, "admin.pem"),
+		}
 		if said := w.output(t, exitOK); strings.Contains(said, "foreign_keys") != test.advises {
 			t.Errorf("%s says %s", test.line, said)
 		}

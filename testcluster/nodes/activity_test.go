@@ -126,7 +126,8 @@ func TestTopShowsLockWaits(t *testing.T) {
 						waited += listed.Waited
 						seconds += listed.Seconds
 					}
-					for what, got := range map[string]float64{"waited": waited, "seconds": seconds, "log": slow.seconds()} {
+					shown := map[string]float64{"waited": waited, "seconds": seconds, "the log": slow.seconds()}
+					for what, got := range shown {
 						if math.Abs(got-held.Seconds()) > 0.2 {
 							t.Errorf("%s has %.2f s, want %v: %+v", what, got, held, all)
 						}

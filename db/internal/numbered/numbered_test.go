@@ -81,7 +81,8 @@ func FuzzPlain(f *testing.F) {
 			return
 		}
 		parameters, columns, err := describe(plain)
-		if err != nil || parameters != wantParameters || !slices.Equal(columns, wantColumns) || len(plain) != len(text) {
+		isSame := parameters == wantParameters && slices.Equal(columns, wantColumns)
+		if err != nil || !isSame || len(plain) != len(text) {
 			t.Errorf("%q becomes %q, with %d parameters and the columns %q: %v", text, plain, parameters, columns, err)
 		}
 	})
