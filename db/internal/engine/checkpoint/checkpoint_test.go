@@ -13,7 +13,8 @@ import (
 // The log is written to the disk in parts, long before a checkpoint syncs it.
 func TestWriteback(t *testing.T) {
 	var written int64
-	c := &Checkpointer{grown: make(chan struct{}, 1)} // without a goroutine, so the signal remains
+	// It has no goroutine, so the signal remains.
+	c := &Checkpointer{thresholds: defaultThresholds, grown: make(chan struct{}, 1)}
 	c.config.Written = func() int64 { return written }
 	for _, step := range []struct{ megabytes, signals int }{{0, 0}, {2, 1}, {0, 0}, {2, 1}} {
 		written += int64(step.megabytes) << 20

@@ -49,7 +49,7 @@ func (c *Checkpointer) isKeptByRead(frames int) bool {
 func (c *Checkpointer) truncate(w *writer.Writer) error {
 	err := w.TruncateLog()
 	if w.LogFrames() == 0 {
-		c.nextFrames = checkpointFrames // AfterBatch would not notice the reset if the next write is long
+		c.nextFrames = c.thresholds.begin // AfterBatch would not notice the reset if the next write is long
 	}
 	return err
 }

@@ -56,7 +56,7 @@ func (c *Checkpointer) mayLeaveTail(w *writer.Writer) bool {
 	if err != nil { // moveTail reports it
 		return false
 	}
-	return frames-moved > blockedFrames && c.config.HasSpace(spaceFactor*int64(frames)*writer.FrameBytes)
+	return frames-moved > c.thresholds.longTail && c.config.HasSpace(spaceFactor*int64(frames)*writer.FrameBytes)
 }
 
 // moveTail runs the second step if it was requested.
