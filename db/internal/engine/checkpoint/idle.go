@@ -21,18 +21,18 @@ func (c *Checkpointer) IsIdle() bool {
 //
 // It must not be called under load. The log would outgrow the first step if the writer lost its tails.
 func (c *Checkpointer) ShrinkIdle(w *writer.Writer) error {
-	if c.running.Load() {
+	c.longWrites.wasLeft = false
+	frames, moved, err := w.Conn.WALCheckpoint(sqlite.CheckpointNoop)
+	switch {
+	case err != nil:
+		return err
+	case moved == frames:
+		return c.truncate(w)
+	case c.running.Load():
 		return nil
 	}
-	frames, moved, err := w.Conn.WALCheckpoint(sqlite.CheckpointNoop)
-	if err != nil {
-		return err
-	}
-	if moved == frames {
-		return c.truncate(w)
-	}
+	c.tailPending.Store(false)
 	if !c.isKeptByRead(frames) {
-		c.tailPending.Store(false)
 		c.start(request{frames: frames, isIdle: true})
 	}
 	return nil

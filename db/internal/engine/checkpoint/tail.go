@@ -16,7 +16,8 @@ type longWrites struct {
 	written int64
 	// isInTail reports whether a single batch has written a long tail since the last checkpoint began.
 	isInTail bool
-	// wasLeft reports whether the writer has left the last tail to the next checkpoint.
+	// wasLeft reports whether the writer has left the last tail to the next checkpoint, and the database has not been
+	// idle since.
 	wasLeft bool
 }
 
