@@ -44,6 +44,10 @@ func (c *Checkpointer) BeforeBatch(w *writer.Writer) {
 	model.Notify(c.tailDone)
 }
 
+// BeforeLongWrite is BeforeBatch for a batch that is known to be long. It moves any tail: otherwise the log would also
+// take this write, and in a load of such writes the first step would never reach its end again.
+func (c *Checkpointer) BeforeLongWrite(w *writer.Writer) { c.moveTail(w) }
+
 // mayLeaveTail reports whether the tail contains a long write that the next checkpoint can move instead. All databases
 // wait while the applier moves a tail, and that of a long write takes seconds.
 //

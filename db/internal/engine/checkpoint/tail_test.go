@@ -76,6 +76,19 @@ func TestSecondLongTailIsMoved(t *testing.T) {
 	})
 }
 
+// A write that is known to be long finds the log reset.
+func TestLongTailIsMovedBeforeLongWrite(t *testing.T) {
+	withFixture(t, func(f *fixture) {
+		f.write(small.begin, 0)
+		f.write(longPages, time.Second)
+		f.BeforeLongWrite(f.w)
+		f.write(longPages, 0)
+		if f.resets != 1 {
+			f.t.Errorf("the log was reset %d times, want once", f.resets)
+		}
+	})
+}
+
 // On a disk with little space the log is reset at once, because the next write may need its space.
 func TestLongTailIsMovedOnFullDisk(t *testing.T) {
 	withFixture(t, func(f *fixture) {

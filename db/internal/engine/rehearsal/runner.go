@@ -30,7 +30,7 @@ type Counts struct {
 // Config is what a Runner needs of its database.
 type Config struct {
 	Writers *txn.Manager
-	// Open, BeforeBatch and AgeAfter are those of txn.Config.
+	// Open and AgeAfter are those of txn.Config. BeforeBatch is called before each rehearsal begins.
 	Open        func(*txn.Hold) error
 	BeforeBatch func(*writer.Writer)
 	AgeAfter    func(clock int64) int64
