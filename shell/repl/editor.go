@@ -34,9 +34,17 @@ type Terminal struct {
 // SaveTerminal returns a function that restores the current mode of the terminal, for a program that ends without
 // Close.
 func SaveTerminal() (restore func()) {
-	mode, err := liner.TerminalMode()
+	restoreMode := saveMode()
 	return func() {
 		fmt.Print(pasteModeOff)
+		restoreMode()
+	}
+}
+
+// saveMode returns a function that restores the current mode of the terminal, if there is one.
+func saveMode() (restore func()) {
+	mode, err := liner.TerminalMode()
+	return func() {
 		if err == nil {
 			_ = mode.ApplyMode() // fails if the terminal is closed
 		}
