@@ -23,7 +23,7 @@ import (
 )
 
 // small are the thresholds of the tests. They have the order of the real ones, but need only a few megabytes.
-var small = thresholds{begin: 32, reset: 128, urgent: 512, shortTail: 2, longTail: 64}
+var small = thresholds{begin: 32, reset: 128, urgent: 512, shortTail: 2, longTail: 64, longWrite: 80}
 
 const (
 	// pageTime is how long a checkpoint takes to write a page to the database.

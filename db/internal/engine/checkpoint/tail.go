@@ -14,7 +14,7 @@ const spaceFactor = 4
 type longWrites struct {
 	// written is the value of Config.Written after the last batch.
 	written int64
-	// isInTail reports whether a single batch has written a long tail since the last checkpoint began.
+	// isInTail reports whether a single batch has exceeded thresholds.longWrite since the last checkpoint began.
 	isInTail bool
 	// wasLeft reports whether the writer has left the last tail to the next checkpoint, and the database has not been
 	// idle since.

@@ -8,7 +8,7 @@ import (
 )
 
 // longPages makes a write long, and leaves the log too short for a reset.
-const longPages = 70
+const longPages = 86
 
 // migrate applies a write that begins a checkpoint, a long one that outlasts this checkpoint, and a small one.
 func (f *fixture) migrate() {
@@ -36,6 +36,18 @@ func TestLongWriteIsLeftToNextCheckpoint(t *testing.T) {
 		if f.resets != 2 {
 			f.t.Errorf("the log was reset %d times in two migrations", f.resets)
 		}
+	})
+}
+
+// A tail that is too long to block reads is still moved by the writer, if its batch was no long write. A load of such
+// batches would otherwise stay in the log.
+func TestMediumWriteIsMoved(t *testing.T) {
+	withFixture(t, func(f *fixture) {
+		pages := small.longTail + 4
+		f.write(small.begin, 0)
+		f.write(pages, time.Second)
+		f.write(0, 0)
+		f.expectMovedByWriter(pages, pages+small.begin)
 	})
 }
 
