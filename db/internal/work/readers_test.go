@@ -9,10 +9,10 @@ import (
 	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
-// A burst can take all spare readers of the node. A database keeps them while it uses them, and otherwise gives them
-// back within 20 s, although it stays open.
+// A burst can take all spare readers of the node, but not a neighbour's share. A database keeps them while it uses
+// them, and otherwise gives them back within 20 s, although it stays open.
 func TestBurstReturnsItsReaders(t *testing.T) {
-	const maxReaders, burst = 8, 5
+	const maxReaders, share = 8, 4
 	m := newMeter(t)
 	configure := func(_ int, config *db.Config) {
 		m.configure(config)
@@ -22,7 +22,7 @@ func TestBurstReturnsItsReaders(t *testing.T) {
 		n := newNode(c, m)
 		n.create("other")
 		var shop, other []*driver.Conn
-		for range burst {
+		for range maxReaders {
 			shop = append(shop, n.open("shop"))
 			other = append(other, n.open("other"))
 		}
@@ -36,12 +36,12 @@ func TestBurstReturnsItsReaders(t *testing.T) {
 			expectOpened("while it recurs", shop, 0)
 			time.Sleep(time.Second)
 		}
-		const left = maxReaders - 1 - (burst - 1)
-		expectOpened("beside the spare readers of a neighbour", other, burst-1-left)
+		expectOpened("within its share", other[:share], 0)
+		expectOpened("beyond its share", other[:share+2], 2)
 		for range 21 {
 			n.run(n.shop, read)
 			time.Sleep(time.Second)
 		}
-		expectOpened("after the neighbour's burst", other, 0)
+		expectOpened("after the neighbour's burst", other[:share+2], 0)
 	})
 }
