@@ -1,11 +1,8 @@
 package numbered
 
-import (
-	"slices"
-	"testing"
+import "testing"
 
-	"github.com/rsqld/rsqld/db/sqlite"
-)
+// These tests need no SQLite, so that programs download none for them. db/driver/internal/nodetest has the others.
 
 var replaced = map[string]string{
 	"insert into t values($2, $1), ($10, $3::text)":  "insert into t values(? , ? ), (?  , ?       )",
@@ -42,48 +39,4 @@ func TestPlain(t *testing.T) {
 			t.Errorf("%q becomes %q", text, got)
 		}
 	}
-}
-
-// FuzzPlain proves that SQLite finds as many parameters and the same columns in both forms of a valid statement.
-func FuzzPlain(f *testing.F) {
-	for text := range replaced {
-		f.Add(text)
-	}
-	for _, text := range unchanged {
-		f.Add(text)
-	}
-	conn, err := sqlite.Open(":memory:", sqlite.Options{Create: true})
-	if err != nil {
-		f.Fatal(err)
-	}
-	defer conn.Close()
-	if err := conn.Exec("create table t(a, b)"); err != nil {
-		f.Fatal(err)
-	}
-	describe := func(text string) (parameters int, columns []string, err error) {
-		stmt, _, err := conn.Prepare(text)
-		if err != nil {
-			return 0, nil, err
-		}
-		defer stmt.Release()
-		for i := range stmt.ColumnCount() {
-			columns = append(columns, stmt.ColumnName(i))
-		}
-		return stmt.ParamCount(), columns, nil
-	}
-	f.Fuzz(func(t *testing.T, text string) {
-		plain := Plain(text, many)
-		if plain == text {
-			return
-		}
-		wantParameters, wantColumns, err := describe(text)
-		if err != nil {
-			return
-		}
-		parameters, columns, err := describe(plain)
-		isSame := parameters == wantParameters && slices.Equal(columns, wantColumns)
-		if err != nil || !isSame || len(plain) != len(text) {
-			t.Errorf("%q becomes %q, with %d parameters and the columns %q: %v", text, plain, parameters, columns, err)
-		}
-	})
 }
