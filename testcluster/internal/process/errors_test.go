@@ -55,7 +55,7 @@ func TestMistakes(t *testing.T) {
 		{"busy port", []string{"--data", "d", "--listen", n1.Address}, 1, busyPort},
 		{"data directory in use", []string{"--data", n1.Data, "--listen", "127.0.0.1:0"}, 1, "in use by another rsqld"},
 		{"no data directory", []string{"--data", mixed, "--listen", "127.0.0.1:0"}, 1, "no node.json"},
-		{"no listener", []string{"sql", launch.Address(t), "--cred", cred, "-c", "select 1"}, 2, "connect"},
+		{"no listener", []string{"sql", launch.Address(t), "--cred", cred, "-c", "select 1"}, 2, "no process listens"},
 		{"no credential", []string{"sql", n1.Address, "-c", "select 1"}, 2, "--cred"},
 		{"credential of another cluster", []string{"sql", n1.Address, "--cred", AdminOf(other), "-c", "select 1"}, 2, "cluster"},
 	} {

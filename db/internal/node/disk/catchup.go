@@ -94,6 +94,6 @@ func (r Repeat) Warning(name string) (text, remedy string) {
 	text = fmt.Sprintf("its log of at most %s was too small for %s to catch up, which has needed %d snapshots so far",
 		size, name, r.Snapshots)
 	remedy = fmt.Sprintf("slow the writers until %s is ready, or restart a voter with a --log-max-bytes well above "+
-		"%s, if its disk has that much free space, and make it lead with `rsqld transfer`", name, size)
+		"%s if its disk has that much free space, and make it lead with `rsqld transfer`", name, size)
 	return text, remedy
 }
