@@ -67,7 +67,8 @@ func listedSessions(t *testing.T, pool *sql.DB) (text string) {
 	return text
 }
 
-// FuzzPlainParameters proves that SQLite finds as many parameters and the same columns in both forms of a valid statement.
+// FuzzPlainParameters proves that SQLite finds as many parameters and the same columns in both forms of a valid
+// statement.
 func FuzzPlainParameters(f *testing.F) {
 	f.Add("insert into t values($2, $1), ($01, $3::text) /* $4 */ returning a")
 	f.Add("insert into t values($1, $1)")
