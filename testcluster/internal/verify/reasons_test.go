@@ -6,4 +6,6 @@ package verify
 // member has the form Type.Member, and a dot is the package itself. A new release empties the list.
 type reason struct{ pkg, names, why string }
 
-var reasons = []reason{}
+var reasons = []reason{
+	{"shell/repl", "Restore.FromCluster", "only the subcommand knows that its file comes from an archive"},
+}
