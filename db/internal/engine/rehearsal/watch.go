@@ -7,7 +7,6 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/room"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
-	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // writebackBytes is the growth of the write-ahead log after which its pages are sent to the disk. Otherwise the first
@@ -20,17 +19,14 @@ func (r *Rehearsal) watch(stop <-chan struct{}) {
 	config := &r.runner.config
 	ticker := time.NewTicker(room.Interval)
 	defer ticker.Stop()
-	var newest sqlite.Footprint
+	space := config.Room.Watch(r.options.UsesReserve)
 	for sent := r.logSize; ; {
 		select {
 		case <-ticker.C:
 		case <-stop:
 			return
 		}
-		if measured := r.footprint.Swap(nil); measured != nil {
-			newest = *measured
-		}
-		if err := config.Room.Check(newest, r.options.UsesReserve); err != nil {
+		if err := space.Check(r.footprint.Swap(nil)); err != nil {
 			r.cancel(err)
 			return
 		}
