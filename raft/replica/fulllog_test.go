@@ -85,6 +85,12 @@ func (u *unequal) fill() {
 	}
 }
 
+func (u *unequal) sentSnapshots() int {
+	u.network.mu.Lock()
+	defer u.network.mu.Unlock()
+	return u.network.snapshots
+}
+
 // A follower whose state machine is blocked receives what fits into its log, and one window.
 func TestBlockedFollowerIsNotFlooded(t *testing.T) {
 	testCluster(t, 3, func(t *testing.T, c *cluster) {
@@ -197,10 +203,32 @@ func TestStuckFullFollowerGetsSnapshot(t *testing.T) {
 			u.fill()
 		}
 		c.pass(5 * time.Second)
-		c.network.mu.Lock()
-		defer c.network.mu.Unlock()
-		if c.network.snapshots == 0 {
+		if u.sentSnapshots() == 0 {
 			t.Errorf("no snapshot was sent: %+v", c.members[1].Status())
+		}
+	})
+}
+
+// A new leader does not know where the log of a stuck follower ends, and without writes it never compacts again. Only
+// the rejection of its probe shows that the follower needs a snapshot.
+func TestNewLeaderFindsStuckFullFollower(t *testing.T) {
+	testCluster(t, 3, func(t *testing.T, c *cluster) {
+		u := withSmallMember(c)
+		(&vault{machine: u.small.machine}).poison(errDiskFull)
+		u.fill()
+		c.network.isolate(3)
+		for range 4 {
+			u.fill()
+		}
+		if err := c.members[1].Transfer(within(c, time.Minute), 2); err != nil {
+			t.Fatal(err)
+		}
+		c.pass(5 * time.Second)
+		before := u.sentSnapshots()
+		c.network.isolate()
+		c.pass(5 * time.Second)
+		if u.sentSnapshots() == before {
+			t.Errorf("no snapshot was sent: %+v", c.members[2].Status())
 		}
 	})
 }
