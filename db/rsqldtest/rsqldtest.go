@@ -7,6 +7,7 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/internal/durable"
 	"github.com/rsqld/rsqld/raft/wal"
 )
 
@@ -20,7 +21,7 @@ func New(t testing.TB) *sql.DB {
 // NewNode is like New, but returns the node, for a test that needs several databases in one cluster.
 func NewNode(t testing.TB) *db.Node {
 	t.Helper()
-	config := db.Config{Data: t.TempDir(), Listen: "127.0.0.1:0", LogFiles: volatileFiles{wal.OS()}}
+	config := db.Config{Data: t.TempDir(), Listen: "127.0.0.1:0", LogFiles: durable.Volatile(wal.OS())}
 	node, err := db.Open(t.Context(), config)
 	if err != nil {
 		t.Fatalf("rsqldtest: opening a database: %v", err)
@@ -56,21 +57,3 @@ func open(t testing.TB, connector *driver.Connector) *sql.DB {
 	})
 	return pool
 }
-
-// volatileFiles omits the syncs of the log. A test does not read its database again after a power failure, and a sync takes
-// several milliseconds on many disks.
-type volatileFiles struct{ wal.Files }
-
-func (f volatileFiles) Open(name string, flag int) (wal.File, error) {
-	file, err := f.Files.Open(name, flag)
-	if err != nil {
-		return nil, err
-	}
-	return volatileFile{file}, nil
-}
-
-func (volatileFiles) SyncDir(string) error { return nil }
-
-type volatileFile struct{ wal.File }
-
-func (volatileFile) Sync() error { return nil }
