@@ -26,7 +26,8 @@ func Of(parameter string) int {
 // errors. The arguments must be positional, in the order in which their parameters appear.
 //
 // The result must mean the same. So a text remains unchanged if it has several statements or other kinds of parameter,
-// if a parameter is repeated, or if one follows SELECT or RETURNING, where it could be the name of a column.
+// if a parameter is repeated, or if one follows SELECT or RETURNING, where it could be the name of a column. After a
+// missing comma, it remains so that the syntax error names the parameter.
 func Plain(text string, arguments int) string {
 	if arguments < many || !strings.Contains(text, "$") || !sqltext.ParseHead(text).ChangesRows() {
 		return text
@@ -37,17 +38,23 @@ func Plain(text string, arguments int) string {
 	plain := []byte(text)
 	seen := make(map[string]bool, arguments)
 	namesColumns := false
+	var previous sqltext.Token
 	s := sqltext.NewScanner(text)
-	for t := s.Next(); t.Kind != sqltext.End; t = s.Next() {
+	for t := s.Next(); t.Kind != sqltext.End; previous, t = t, s.Next() {
 		namesColumns = namesColumns || t.Is("returning", "select")
 		if t.Kind != sqltext.Parameter {
 			continue
 		}
-		if namesColumns || seen[t.Text] || Of(t.Text) <= 0 {
+		if namesColumns || seen[t.Text] || Of(t.Text) <= 0 || !mayPrecedeValue(previous) {
 			return text
 		}
 		seen[t.Text] = true
 		copy(plain[t.Pos:], "?"+strings.Repeat(" ", len(t.Text)-1))
 	}
 	return string(plain)
+}
+
+// mayPrecedeValue reports whether a token may be a keyword or an operator that a value can follow.
+func mayPrecedeValue(t sqltext.Token) bool {
+	return t.Kind == sqltext.Word || (t.Kind == sqltext.Operator && t.Text != ")")
 }

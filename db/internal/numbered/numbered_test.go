@@ -10,6 +10,7 @@ var replaced = map[string]string{
 	"insert into t values($1, $01) returning a":      "insert into t values(? , ?  ) returning a",
 	"update t set a = $2 where b in ($1, $3)":        "update t set a = ?  where b in (? , ? )",
 	"delete from t where a = $1 and b in (select 1)": "delete from t where a = ?  and b in (select 1)",
+	"delete from t where a is /* b */ $1":            "delete from t where a is /* b */ ? ",
 }
 
 var unchanged = []string{
@@ -20,6 +21,8 @@ var unchanged = []string{
 	"insert into t values($1, :b)",
 	"insert into t values($1, $b)",
 	"insert into t values($0, $1)",
+	"insert into t values($1 $2)",
+	"insert into t values($1) $2",
 	"insert into t select $1, $2",
 	"insert into t values($1, $2) returning $3",
 	"insert into t values($1, $2); insert into t values($1, $2)",
