@@ -7,28 +7,28 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/room"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
+	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // writebackBytes is the growth of the write-ahead log after which its pages are sent to the disk. Otherwise the first
 // sync after the commit would delay those of the Raft log for seconds.
 const writebackBytes = 4 << 20
 
-// watch checks the disk until stop is closed, and cancels a rehearsal that does not fit. It has its own goroutine,
-// because a few steps of SQLite can write much.
+// watch has the disk checked in each interval until stop is closed. That is left to the writer, because an outdated
+// footprint makes a runaway write look small enough to take the change feeds. But a few steps of SQLite can write much,
+// so watch checks by itself if the writer has missed an interval.
 func (r *Rehearsal) watch(stop <-chan struct{}) {
 	config := &r.runner.config
 	ticker := time.NewTicker(room.Interval)
 	defer ticker.Stop()
-	space := config.Room.Watch(r.options.UsesReserve)
 	for sent := r.logSize; ; {
 		select {
 		case <-ticker.C:
 		case <-stop:
 			return
 		}
-		if err := space.Check(r.footprint.Swap(nil)); err != nil {
-			r.cancel(err)
-			return
+		if wasMissed := r.isCheckDue.Swap(true); wasMissed {
+			r.checkRoom()
 		}
 		if size, err := config.Room.LogSize(); err == nil && size-sent >= writebackBytes {
 			sent = size
@@ -39,14 +39,29 @@ func (r *Rehearsal) watch(stop <-chan struct{}) {
 	}
 }
 
-// measure gives watch its next footprint, and cancels a write that is far too large for its database. Only the
+// measure cancels a write that is far too large for its database, and checks the disk if that is due. Only the
 // goroutine of the writer may call it.
 func (r *Rehearsal) measure(w *writer.Writer) {
 	if err := w.CheckExcess(); err != nil {
 		r.cancel(err)
 	}
-	if r.footprint.Load() == nil {
+	if r.isCheckDue.Swap(false) {
 		r.footprint.Store(new(w.Conn.Footprint()))
+		r.checkRoom()
+	}
+}
+
+// checkRoom cancels a rehearsal whose newest footprint does not fit on the disk.
+func (r *Rehearsal) checkRoom() {
+	if r.ctx.Err() != nil {
+		return // nothing must give way to it any more
+	}
+	var newest sqlite.Footprint
+	if measured := r.footprint.Load(); measured != nil {
+		newest = *measured
+	}
+	if err := r.runner.config.Room.Check(newest, r.options.UsesReserve); err != nil {
+		r.cancel(err)
 	}
 }
 

@@ -59,10 +59,7 @@ func (r *Room) LogSize() (int64, error) {
 }
 
 // Check returns an error unless the open transaction of the writer can be completed.
-func (r *Room) Check(f sqlite.Footprint, usesReserve bool) error { return r.check(f, 0, usesReserve) }
-
-// check is Check for a write that may have taken lost bytes of the disk since its footprint, also for temporary files.
-func (r *Room) check(f sqlite.Footprint, lost int64, usesReserve bool) error {
+func (r *Room) Check(f sqlite.Footprint, usesReserve bool) error {
 	logSize, err := r.LogSize()
 	limits, temp := r.Limits(), r.Temp.bytes.Load()
 	switch {
@@ -74,8 +71,7 @@ func (r *Room) check(f sqlite.Footprint, lost int64, usesReserve bool) error {
 		limit := model.TooLarge("--temp-max-bytes", r.MaxTempBytes, "bytes in temporary files")
 		return fmt.Errorf("%w: %w", files.ErrTempSpace, limit)
 	}
-	needed := max(0, f.Log-logSize) + max(f.Growth, (f.Changed+temp)/spareShare)
-	return r.fit(r.holdersFor(f.Changed+max(temp, lost)), needed, usesReserve)
+	return r.fit(r.holdersFor(f.Changed+temp), max(0, f.Log-logSize)+max(f.Growth, (f.Changed+temp)/spareShare), usesReserve)
 }
 
 // Keep is Check for a transaction that only awaits its entry. No other write gets its space, until the writer is opened
