@@ -244,10 +244,13 @@ func (s *faultSwitch) fault(op sqlite.FaultOp, _ string, _ int64, _ int) int {
 	return 0
 }
 
-// atRead calls f before the nth read from now on, and lets that read return its code.
-func (s *faultSwitch) atRead(n int, f func() int) {
+// atViewRead calls f before the nth read of a view from now on, and lets that read return its code.
+//
+// Reads of the writer must not count, because it holds its lock, for which f may wait. It can read at any time: a
+// parallel test that is short of memory empties all caches of the process.
+func (s *faultSwitch) atViewRead(e *Engine, n int, f func() int) {
 	s.set(func(op sqlite.FaultOp) int {
-		if op == sqlite.FaultRead {
+		if op == sqlite.FaultRead && e.txns.Views().IsBusy() {
 			n--
 		}
 		if n > 0 {
@@ -274,7 +277,7 @@ func TestCommitsDuringSnapshots(t *testing.T) {
 		}
 		add() // the view has to read all pages again
 		x := l.beginConcurrent(e)
-		disk.atRead(1+random.IntN(4), add)
+		disk.atViewRead(e, 1+random.IntN(4), add)
 		stock := x.must(numbered("select stock from item where id = #", id))
 		if disk.Swap(nil) != nil {
 			t.Fatal("the view has read too few pages")
@@ -298,7 +301,7 @@ func TestViewsHideFailedReads(t *testing.T) {
 		l.must(e, "update item set stock = 0 where id = 1")
 		e.txns.Views().Reclaim()
 		x := l.beginConcurrent(e)
-		disk.atRead(n, func() int { return 266 }) // SQLITE_IOERR_READ
+		disk.atViewRead(e, n, func() int { return 266 }) // SQLITE_IOERR_READ
 		x.must("update item set stock = stock + 1 where id = 1")
 		unused := disk.Swap(nil)
 		commitOnce(x)
@@ -362,7 +365,7 @@ func TestViewsStallNoApplier(t *testing.T) {
 	e, l := openShop(t, Config{Fault: disk.fault}, 0)
 	x := l.beginOnView(e)
 	hangs, resume := make(chan struct{}), make(chan struct{})
-	disk.atRead(1, func() int {
+	disk.atViewRead(e, 1, func() int {
 		close(hangs)
 		<-resume
 		return 0
