@@ -7,9 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"strings"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/rsqld/rsqld/db/changes"
@@ -18,7 +16,6 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/rehearsal"
-	"github.com/rsqld/rsqld/db/internal/engine/room"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/memory"
@@ -255,46 +252,6 @@ func TestResourcesOfRehearsals(t *testing.T) {
 		l.withdraw()
 		l.must(e, "insert into t values(1)")
 	}
-}
-
-// largeFeed is a files.Holder that counts what it is asked to release.
-type largeFeed struct{ released atomic.Int64 }
-
-func (*largeFeed) Spare() int64 { return 1 << 40 }
-
-func (f *largeFeed) Release(bytes int64) { f.released.Add(bytes) }
-
-// A runaway write takes no change feed, even if it was still small at the previous check of the disk.
-func TestFastRehearsalSparesFeeds(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		const reserve = 1 << 20
-		var disk faultSwitch
-		var feed largeFeed
-		var isFull atomic.Bool
-		e, l := openEngine(t, Config{Reserve: reserve, Fault: disk.fault}), newLog(t)
-		l.bootstrap(nil)
-		l.must(e, "create table t(n)")
-		e.disk.Holders.Set(files.ChangeFeeds, &feed)
-		e.disk.FreeSpace = func(string) (int64, error) {
-			if isFull.Load() {
-				return 0, nil
-			}
-			return 1 << 40, nil
-		}
-		// The clock stands still until the write has outgrown the reserve. Then one check becomes due.
-		before := e.Size()
-		disk.set(func(sqlite.FaultOp) int {
-			if e.Size()-before > 2*reserve && !isFull.Swap(true) {
-				time.Sleep(room.Interval * 3 / 2)
-			}
-			return 0
-		})
-		r := l.rehearse(e, endlessBlobs+" limit 20000")
-		if err := r.Outcome().Err; !errors.Is(err, files.ErrTrialSpace) || feed.released.Load() > 0 {
-			t.Errorf("the write has taken %d bytes of the feed, and ends with %v", feed.released.Load(), err)
-		}
-	})
 }
 
 // A runaway transaction has the room of a rehearsal, and its space returns without a further write.

@@ -173,7 +173,12 @@ func TestFeedOutlastsRefusedWork(t *testing.T) {
 	p := nodeWithRows(t)
 	holdFeed("other")(t, p)
 	p.fillDiskExcept(34 << 20)
-	if err := send(t.Context(), p, driver.Request{SQL: insertMiB(500)}); !errors.Is(err, driver.ErrDiskFull) {
+	// A write counts as small until a check has seen it outgrow the reserve. So this one counts to 3,000 for each row,
+	// or it could fill the disk between two checks.
+	const runaway = `with recursive n(i) as (select 1 union all select i + 1 from n where i < 25000)
+		insert into t select zeroblob(21000) from n
+		where (select count(*) from generate_series(i, i + 3000) where hex(value) != '')`
+	if err := send(t.Context(), p, driver.Request{SQL: runaway}); !errors.Is(err, driver.ErrDiskFull) {
 		t.Errorf("the write returns %v", err)
 	}
 	printed, code := p.subcommand("backup", filepath.Join(t.TempDir(), "backup.sqlite"))

@@ -42,11 +42,9 @@ type Rehearsal struct {
 	runner  *Runner
 	command *commandpb.Command
 	options Options
-	// logSize is that of the write-ahead log at the beginning. footprint is the newest one, or nil.
+	// logSize is that of the write-ahead log at the beginning. footprint is nil while watch wants a new one.
 	logSize   int64
 	footprint atomic.Pointer[sqlite.Footprint]
-	// isCheckDue reports that the writer has not checked the disk in this interval.
-	isCheckDue atomic.Bool
 
 	// ctx ends if the rehearsal must be rolled back.
 	ctx    context.Context

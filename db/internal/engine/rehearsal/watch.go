@@ -14,21 +14,25 @@ import (
 // sync after the commit would delay those of the Raft log for seconds.
 const writebackBytes = 4 << 20
 
-// watch has the disk checked in each interval until stop is closed. That is left to the writer, because an outdated
-// footprint makes a runaway write look small enough to take the change feeds. But a few steps of SQLite can write much,
-// so watch checks by itself if the writer has missed an interval.
+// watch checks the disk until stop is closed, and cancels a rehearsal that does not fit. It has its own goroutine,
+// because a few steps of SQLite can write much.
 func (r *Rehearsal) watch(stop <-chan struct{}) {
 	config := &r.runner.config
 	ticker := time.NewTicker(room.Interval)
 	defer ticker.Stop()
+	var newest sqlite.Footprint
 	for sent := r.logSize; ; {
 		select {
 		case <-ticker.C:
 		case <-stop:
 			return
 		}
-		if wasMissed := r.isCheckDue.Swap(true); wasMissed {
-			r.checkRoom()
+		if measured := r.footprint.Swap(nil); measured != nil {
+			newest = *measured
+		}
+		if err := config.Room.Check(newest, r.options.UsesReserve); err != nil {
+			r.cancel(err)
+			return
 		}
 		if size, err := config.Room.LogSize(); err == nil && size-sent >= writebackBytes {
 			sent = size
@@ -39,29 +43,14 @@ func (r *Rehearsal) watch(stop <-chan struct{}) {
 	}
 }
 
-// measure cancels a write that is far too large for its database, and checks the disk if that is due. Only the
+// measure gives watch its next footprint, and cancels a write that is far too large for its database. Only the
 // goroutine of the writer may call it.
 func (r *Rehearsal) measure(w *writer.Writer) {
 	if err := w.CheckExcess(); err != nil {
 		r.cancel(err)
 	}
-	if r.isCheckDue.Swap(false) {
+	if r.footprint.Load() == nil {
 		r.footprint.Store(new(w.Conn.Footprint()))
-		r.checkRoom()
-	}
-}
-
-// checkRoom cancels a rehearsal whose newest footprint does not fit on the disk.
-func (r *Rehearsal) checkRoom() {
-	if r.ctx.Err() != nil {
-		return // nothing must give way to it any more
-	}
-	var newest sqlite.Footprint
-	if measured := r.footprint.Load(); measured != nil {
-		newest = *measured
-	}
-	if err := r.runner.config.Room.Check(newest, r.options.UsesReserve); err != nil {
-		r.cancel(err)
 	}
 }
 
