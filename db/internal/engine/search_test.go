@@ -30,6 +30,7 @@ var searchSeeds = flag.Uint64("seeds", 300, "the number of seeds of TestSearch w
 //
 // The leader also compares the result and the counted work of each entry with those of a new connection.
 // A third of the seeds has a queue of jobs, whose plans change as the clock moves.
+// Half of the seeds have a limit of the size, and stored results that do not count in it.
 // Some writes are long ones, whose rehearsal each replica adopts, discards or misses.
 func TestSearch(t *testing.T) {
 	t.Parallel()
@@ -80,7 +81,14 @@ func newSearch(t *testing.T, seed uint64) *search {
 		s.takeJob, s.changing = s.jobChange(), 40
 	}
 	s.texts = make([]string, 2+s.IntN(6))
-	s.log.bootstrap(map[string]string{model.SettingMaxSteps: "20000", model.SettingMaxRows: "200", model.SettingKeepChanges: s.pick("off", "1h")})
+	settings := map[string]string{model.SettingMaxSteps: "20000", model.SettingMaxRows: "200", model.SettingKeepChanges: s.pick("off", "1h")}
+	if seed%2 == 0 {
+		settings[model.SettingDatabaseBytes] = "100000000"
+	}
+	s.log.bootstrap(settings)
+	for n := 0; n < 40 && seed%2 == 0; n++ {
+		s.log.numbered(sessionID(-1, byte(n*97)), 1, "select zeroblob(600)")
+	}
 	return s
 }
 
@@ -89,7 +97,9 @@ func (s *search) note(format string, args ...any) {
 }
 
 func (s *search) run() {
-	s.applyOne()
+	for range s.log.entries {
+		s.applyOne()
+	}
 	for _, table := range []string{"t", "u"} {
 		s.write(s.valid(func() string { return s.createTable(table) }))
 		s.write("insert into " + table + "(id) values (1), (2)")
@@ -328,6 +338,9 @@ func (s *search) applyOne() {
 	}
 	if got, want := writerOf(s.fresh).Counts(), writerOf(s.leader).Counts(); got != want {
 		s.t.Fatalf("entry %d counts %+v on the new connection, and %+v on the leader", r.Index, got, want)
+	}
+	if got, want := s.fresh.State().Content, s.leader.State().Content; got != want {
+		s.t.Fatalf("after entry %d the size is %+v on the new connection, and %+v on the leader", r.Index, got, want)
 	}
 }
 
