@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -40,6 +41,8 @@ type log struct {
 	budget *commandpb.Budget
 	// rehearsed is that of the next command, or nil.
 	rehearsed *commandpb.Rehearsed
+	// founding is the execution version of the Bootstrap. 0 means the newest.
+	founding uint32
 }
 
 // newLog returns an empty log. Its first entry has the time 2024-01-01 00:00:01 UTC, and each further one a second and
@@ -117,7 +120,7 @@ func (l *log) found(cluster string, settings map[string]string) raft.Entry {
 		Member:    &commandpb.Member{Id: 1, Name: "n1", Address: "127.0.0.1:4001", PublicKey: []byte("key of n1")},
 		Token:     &commandpb.MintToken{Id: []byte("standing"), Key: make([]byte, 32), Standing: true},
 		Authority: &commandpb.Authority{Number: 1, Certificate: []byte("authority 1")},
-		Execution: model.Newest().Execution(),
+		Execution: model.Version{Number: cmp.Or(l.founding, model.NewestVersion), Library: model.Newest().Library}.Execution(),
 	}}})
 }
 

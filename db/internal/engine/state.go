@@ -41,7 +41,7 @@ func (e *Engine) Authorities() []system.Authority { return e.State().Authorities
 func (e *Engine) Recall(session [16]byte, seq, digest uint64) (r *model.Result, err error) {
 	write, age := &commandpb.Command{Session: session[:], Seq: seq, Digest: digest}, e.Age()
 	err = e.reads.Inspect(func(conn *sqlite.Conn) (err error) {
-		r, err = system.RecallFrom(conn, write, age)
+		r, err = system.RecallFrom(conn, write, age, e.Execution())
 		return err
 	})
 	return r, err

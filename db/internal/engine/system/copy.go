@@ -60,8 +60,8 @@ func (t *Tables) CopyFrom(from *Tables, withResults bool) error {
 		return err
 	}
 	t.State = from.State
-	t.State.Upload = Upload{}
-	return nil
+	t.State.Upload, t.State.hasOrder = Upload{}, false
+	return t.orderResults() // at the next entry, it would be a conflict for the other open transactions
 }
 
 // MakeNamed makes a new database a named one of a cluster, as of the entry that creates it.

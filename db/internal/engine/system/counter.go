@@ -14,7 +14,8 @@ const (
 	// ceilingCounter is the size up to which deletions may grow the database. The second number is the limit for which
 	// it applies.
 	ceilingCounter counter = iota + 1
-	// resultsCounter is at least the total size of the long results.
+	// resultsCounter is at least the total size of the long results. The second number is 1 if it was stored as the
+	// exact total.
 	resultsCounter
 	// failedCounter is the index of the newest Failure.
 	failedCounter

@@ -25,13 +25,13 @@ import (
 // cluster, which are the same on every replica and do not depend on clocks of nodes.
 //
 // If the first bit of a session ID is set, the ID is a hash of a key that the client has given to a single write. It
-// contains no time. When its row has been removed, an entry with the same key is executed.
+// contains no time. When its row has expired, an entry with the same key is executed.
 
 const (
 	// SessionLifetime is the maximum time between the creation of a session and its first write, and the minimum time
 	// for which the result of its newest write is kept.
 	SessionLifetime = time.Hour
-	// SweepInterval is the number of entries between two removals of expired rows.
+	// SweepInterval is the number of entries between two removals of expired rows without the rule OrderedResults.
 	SweepInterval = 1024
 	// sweepPeriod divides the age of the cluster. The first command of a database in each period removes expired rows
 	// too.
@@ -131,20 +131,26 @@ func (t *Tables) Recall(index raft.Index, c *commandpb.Command) (*model.Result, 
 		return nil, nil
 	}
 	defer model.Suspend(t.Conn).Resume()
-	return recallWith(recent, t.session.find, index, c, t.State.Age)
+	return recallWith(recent, t.session.find, index, c, t.State.Age, t.State.Execution.Version)
 }
 
 // findSession returns the row of a session for recall.
-const findSession = "SELECT seq, part, digest, entry, result FROM _rsqld_sessions WHERE id = ?"
+const findSession = "SELECT seq, part, digest, entry, age, result FROM _rsqld_sessions WHERE id = ?"
 
 // recallWith decides about a command by the newest write of its session and the age of the cluster. The newest write is
 // recent or, if recent is nil or has no result, returned by the statement find. recallWith returns nil if the command
 // must be executed.
 func recallWith(
-	recent record, find *sqlite.Stmt, index raft.Index, c *commandpb.Command, age int64,
+	recent record, find *sqlite.Stmt, index raft.Index, c *commandpb.Command, age int64, version uint32,
 ) (*model.Result, error) {
+	check := func(row sessionRow) (*model.Result, error) {
+		if isKey(c.Session) && row.age < age-int64(SessionLifetime) && ordersResults(version) {
+			return nil, nil
+		}
+		return checkRepeated(index, c, row)
+	}
 	if recent != nil && (!recent.isLarge() || recent.row().write.precedes(c)) {
-		return checkRepeated(index, c, recent.row())
+		return check(recent.row())
 	}
 	if err := find.BindBlob(1, c.Session); err != nil {
 		return nil, err
@@ -156,9 +162,9 @@ func recallWith(
 	}
 	var r *model.Result
 	if row {
-		r, err = checkRepeated(index, c, sessionRow{
+		r, err = check(sessionRow{
 			write: newestWrite{uint64(find.ColumnInt64(0)), uint32(find.ColumnInt64(1)), uint64(find.ColumnInt64(2))},
-			entry: raft.Index(find.ColumnInt64(3)), result: find.ColumnRaw(4),
+			entry: raft.Index(find.ColumnInt64(3)), age: find.ColumnInt64(4), result: find.ColumnRaw(5),
 		})
 	} else {
 		r = CheckNewSession(index, c, age)
@@ -166,11 +172,14 @@ func recallWith(
 	return r, errors.Join(err, find.Reset())
 }
 
+// isKey reports whether the ID of a session is the hash of a key.
+func isKey(session []byte) bool { return session[0] >= 0x80 }
+
 // CheckNewSession decides about a command whose session has no row.
 func CheckNewSession(index raft.Index, c *commandpb.Command, age int64) *model.Result {
 	made := int64(binary.BigEndian.Uint64(c.Session))
 	switch {
-	case made < 0: // the hash of a key
+	case isKey(c.Session):
 		return nil
 	case made > age:
 		return model.RefusedResult(index, ErrSessionAhead)
@@ -255,6 +264,11 @@ func (t *Tables) makeRoom() error {
 
 // storeRow writes the row of a session in _rsqld_sessions.
 func (t *Tables) storeRow(session []byte, row sessionRow) error {
+	if ordersResults(t.State.Execution.Version) {
+		if err := t.displace(session, int64(len(row.result))); err != nil {
+			return fmt.Errorf("making room for the result of a session's write: %w", err)
+		}
+	}
 	store := t.session.store
 	for i, v := range [...]int64{int64(row.write.seq), int64(row.write.part), int64(row.write.digest), int64(row.entry),
 		row.age} {
@@ -281,6 +295,9 @@ func (t *Tables) PassEntry(entry model.Entry) {
 
 // sweep removes expired results. It does so at the same entries on every replica.
 func (t *Tables) sweep(entry model.Entry) error {
+	if ordersResults(t.State.Execution.Version) {
+		return t.expire(entry)
+	}
 	isDue := entry.Command != nil && t.session.beginsPeriod && t.Follows(model.LimitedContent)
 	if !isDue && (t.State.entries+1)%SweepInterval != 0 {
 		return nil
@@ -298,8 +315,8 @@ func (t *Tables) sweep(entry model.Entry) error {
 	return model.Once(stmt)
 }
 
-// RecallFrom is Tables.Recall on any connection to a database with an age.
-func RecallFrom(conn *sqlite.Conn, write *commandpb.Command, age int64) (*model.Result, error) {
+// RecallFrom is Tables.Recall on any connection to a database with an age and an execution version.
+func RecallFrom(conn *sqlite.Conn, write *commandpb.Command, age int64, version uint32) (*model.Result, error) {
 	defer model.Suspend(conn).Resume()
 	find, err := conn.Internal(findSession)
 	if err != nil {
@@ -315,5 +332,5 @@ func RecallFrom(conn *sqlite.Conn, write *commandpb.Command, age int64) (*model.
 	if err != nil {
 		return nil, fmt.Errorf("reading recent results: %w", err)
 	}
-	return recallWith(recent, find, 0, write, age)
+	return recallWith(recent, find, 0, write, age, version)
 }

@@ -40,9 +40,10 @@ func (t *Tables) largestResult() int64 {
 	return min(max(t.State.Limits.MaxValue, mostResultsBytes), model.LargestValue-otherColumns)
 }
 
-// reserveResult makes room for the encoded result of a session's write, which has size bytes.
+// reserveResult makes room for the encoded result of a session's write, which has size bytes. With the rule
+// OrderedResults, displace does that.
 func (t *Tables) reserveResult(session []byte, size int64) error {
-	if size <= ShortResultBytes || !t.Follows(model.LimitedContent) {
+	if size <= ShortResultBytes || !t.Follows(model.LimitedContent) || ordersResults(t.State.Execution.Version) {
 		return nil
 	}
 	bound := t.State.resultsBound()

@@ -67,6 +67,8 @@ type State struct {
 	schemaLoad *byte
 	// PlainSchema reports whether the schema has neither triggers nor virtual tables.
 	PlainSchema bool
+	// hasOrder reports whether the stored results have their index.
+	hasOrder bool
 }
 
 // LoadState reads the whole state from the database.
@@ -135,10 +137,12 @@ func (s *State) LoadSchema(conn *sqlite.Conn) (err error) {
 	if err != nil {
 		return err
 	}
-	others, err := model.QueryInt(conn,
-		"SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'trigger' OR type = 'table' AND rootpage = 0)")
-	s.PlainSchema = others == 0
-	return err
+	const sql = `SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'trigger' OR type = 'table' AND rootpage = 0),
+		EXISTS (SELECT 1 FROM sqlite_schema WHERE name = '` + orderIndex + `')`
+	return model.Query(conn, sql, func(stmt *sqlite.Stmt) error {
+		s.PlainSchema, s.hasOrder = stmt.ColumnInt64(0) == 0, stmt.ColumnInt64(1) != 0
+		return nil
+	})
 }
 
 // CompilesOtherwise reports whether a statement may have another program than in an earlier state, in a way that the

@@ -100,6 +100,9 @@ func (t *Tables) ApplyCommand(c *commandpb.Command, r *model.Result) (err error)
 // command.
 func (t *Tables) Advance(entry model.Entry, r *model.Result) error {
 	defer model.Suspend(t.Conn).Resume()
+	if err := t.orderResults(); err != nil {
+		return err
+	}
 	if err := t.makeRoom(); err != nil {
 		return err
 	}

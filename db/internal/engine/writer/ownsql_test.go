@@ -55,7 +55,7 @@ func TestResultAboveValueLimit(t *testing.T) {
 				t.Fatalf("the error is %v", first.Err)
 			}
 			f.restore("create table t(" + strings.Repeat("n", 30_000) + ")")
-			read, err := system.RecallFrom(f.Conn, c, 0)
+			read, err := system.RecallFrom(f.Conn, c, 0, model.NewestVersion)
 			f.check(err)
 			for _, r := range []*model.Result{read, f.apply(c)} {
 				if r.Index != first.Index || r.SQL != first.SQL || !reflect.DeepEqual(r.Statements, first.Statements) {
