@@ -251,6 +251,21 @@ func TestEqualAtSizeLimit(t *testing.T) {
 	}
 }
 
+// No statement changes the pages of the internal tables, which a running replica would take for content.
+func TestSizeOmitsStoredResults(t *testing.T) {
+	t.Parallel()
+	e, l := openEngine(t, Config{}), newLog(t)
+	l.bootstrap(map[string]string{model.SettingDatabaseBytes: "100000000"})
+	l.must(e, hostileSchema)
+	l.job(300, "select zeroblob(600)")
+	for i, text := range append([]string{"reindex binary", "reindex _rsqld_sessions"}, hostile...) {
+		text, _, _ = strings.Cut(fmt.Sprintf(text, i), "%!(EXTRA")
+		l.script(text)
+		l.applySet(e.set)
+		shownSize(t, e.set, model.DefaultID)
+	}
+}
+
 func TestSettingsInBytes(t *testing.T) {
 	t.Parallel()
 	for name := range model.SettingDefaults {

@@ -117,6 +117,10 @@ func (f *Analysis) authorize(a sqlite.Action) sqlite.Decision {
 	if a.Op == sqlite.OpAnalyze && model.IsInternal(a.Arg1) {
 		return sqlite.Ignore // the statistics, which users can read, contain samples of keys
 	}
+	if a.Op == sqlite.OpReindex && model.SparedInternals.In(f.version) &&
+		model.IsInternal(strings.TrimPrefix(a.Arg1, "sqlite_autoindex_")) {
+		return sqlite.Ignore // the pages that it frees would be subtracted from the content, until the next restart
+	}
 	var refusal *model.PolicyError
 	ignore := false
 	if a.Op == sqlite.OpPragma {
