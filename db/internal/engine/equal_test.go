@@ -101,8 +101,8 @@ func (r replica) run(t testing.TB, l *log) (o outcome) {
 		if r.leads > 0 && random.IntN(r.leads) < len(batch) {
 			lead(t, e, &workload{Rand: random, still: random.IntN(2) == 0})
 		}
-		// The measurement of a limited database opens an empty temporary one.
-		if writerOf(e).Conn.HasTemporary() && r.uses(writer.SourceTemporary) && !e.State().LimitsContent() {
+		if writerOf(e).Conn.HasTemporary() && r.uses(writer.SourceTemporary) &&
+			(model.ClosedTemporary.In(e.Execution()) || !e.State().LimitsContent()) {
 			t.Fatalf("replica %s has temporary objects after entry %d (%s)", r.name, e.Applied(), l.text(int(e.Applied()-1)))
 		}
 		if r.restarts > 0 && random.IntN(r.restarts) < len(batch) {

@@ -266,6 +266,27 @@ func TestSizeOmitsStoredResults(t *testing.T) {
 	}
 }
 
+// An insert skips reserved ids, also if the content has just been measured. Earlier logs keep their ids.
+func TestMeasurementLeavesReservedIDs(t *testing.T) {
+	t.Parallel()
+	for version, afterSetting := range map[uint32]int64{uint32(model.ClosedTemporary) - 1: 2, model.NewestVersion: 11} {
+		e, l := foundedAt(t, version)
+		insert := func(when string, reserved, want int64) {
+			t.Helper()
+			script := &commandpb.Script{Reservations: []*commandpb.Reservation{{Table: []byte("t"), Last: reserved}}}
+			script.Statements = append(script.Statements, withArguments("insert into t values (1)"))
+			l.command(&commandpb.Command{Body: &commandpb.Command_Script{Script: script}})
+			if got := l.applySet(e.set).Statements[0].LastInsertID; got != want {
+				t.Errorf("version %d, %s: the id is %d, want %d", version, when, got, want)
+			}
+		}
+		l.changeSetting(model.SettingDatabaseBytes, "100000000")
+		insert("after a setting", 10, afterSetting)
+		abandon(e)
+		insert("on a new connection", 20, 21)
+	}
+}
+
 func TestSettingsInBytes(t *testing.T) {
 	t.Parallel()
 	for name := range model.SettingDefaults {
