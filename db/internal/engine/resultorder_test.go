@@ -188,6 +188,30 @@ func TestRestoredResultsHaveTheirIndex(t *testing.T) {
 	l.mustSet(e.set)
 }
 
+// A restore takes the place of a session's older write in the ring. If that record stayed, a replica that reads the
+// ring again would take it for the newest one.
+func TestRestoreLeavesNoRecentResult(t *testing.T) {
+	t.Parallel()
+	e, l := foundedAt(t, model.NewestVersion)
+	file, session := prepare(t, backupFile(t, e)), sessionID(l.passed.Age, 1)
+	upload := l.next()
+	l.part(file, 0, len(file))
+	replaced := l.next()
+	l.numbered(session, 1, increment)
+	l.numbered(session, 2, increment)
+	for l.next() < replaced+system.RecentEntries {
+		l.script("select 1")
+	}
+	l.finish(upload)
+	l.script("select 1")
+	l.mustSet(e.set)
+	abandon(e)
+	l.numbered(session, 2, increment)
+	if r := l.applySet(e.set); !r.Repeated {
+		t.Errorf("the retry was executed again: %+v", r)
+	}
+}
+
 // numberedWrite is a write that a test may send again. It stores its own number.
 type numberedWrite struct {
 	session []byte

@@ -118,6 +118,20 @@ func (t *Tables) Advance(entry model.Entry, r *model.Result) error {
 	return nil
 }
 
+// AdvanceRestored updates the state after a Restore, which has no session. Like every entry, it must empty its record
+// in the ring: otherwise that outlasts the newer ones of its session, and is then taken for the newest.
+func (t *Tables) AdvanceRestored(entry model.Entry, r *model.Result) error {
+	defer model.Suspend(t.Conn).Resume()
+	t.State.PassEntry(entry)
+	if t.Follows(model.RestoredRing) {
+		if err := t.makeRoom(); err != nil {
+			return err
+		}
+	}
+	t.State.NoteApplied(entry, r)
+	return nil
+}
+
 // StoreState writes what changes with each batch. It precedes the commit.
 func (t *Tables) StoreState() error {
 	defer model.Suspend(t.Conn).Resume()

@@ -18,8 +18,9 @@ func (w *Writer) Succeed(from *Writer, entry model.Entry, r *model.Result) error
 	if err := w.CopyFrom(&from.Tables, true); err != nil {
 		return err
 	}
-	w.State.PassEntry(entry)
-	w.State.NoteApplied(entry, r)
+	if err := w.AdvanceRestored(entry, r); err != nil {
+		return err
+	}
 	w.changes.on = from.changes.on
 	if w.changes.on {
 		w.changes.begin(entry.ID.Index)
