@@ -6,8 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,7 +14,6 @@ import (
 	"github.com/rsqld/rsqld/db/dump"
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
-	"github.com/rsqld/rsqld/db/internal/engine/policy"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -206,23 +203,11 @@ func (s *search) act(i int) {
 		_, err := x.try(text, args...)
 		s.note("%d: %s %v -- %v", i, text, args, err)
 		s.expectRegular(err)
-		if err != nil && s.mayHaveTornIndex(text) {
-			s.abandon(i, x)
-		}
 	case n == 1:
 		s.commit(i, x)
 	default:
 		s.abandon(i, x)
 	}
-}
-
-var shadowKey = regexp.MustCompile(`references v_(content|docsize|data)`)
-
-// mayHaveTornIndex reports whether a failed statement is a command to FTS5 that a key to a shadow table may have
-// stopped half way. The manual then demands a rollback, because a commit corrupts the index in plain SQLite too.
-// TestTornIndex covers that commit.
-func (s *search) mayHaveTornIndex(text string) bool {
-	return policy.MaintainsIndex(text) && slices.ContainsFunc(s.events, shadowKey.MatchString)
 }
 
 // rollBack executes a text in a transaction that is rolled back, so that only the leader's connection has used it.

@@ -4,12 +4,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // A foreign key to a shadow table can stop a 'rebuild' after it has deleted the index, and SQLite does not undo that
-// within a transaction. All replicas then have the corrupt index of a plain file. None may stop or take it for damage
-// of its own, which no copy would heal.
+// within a transaction. Earlier releases have proposed such a step. All replicas then have the corrupt index of a plain
+// file. None may stop or take it for damage of its own, which no copy would heal.
 func TestTornIndex(t *testing.T) {
 	t.Parallel()
 	const (
@@ -23,11 +25,9 @@ func TestTornIndex(t *testing.T) {
 	}
 	l, leader := openAt(t, model.NewestVersion)
 	l.must(leader, "pragma foreign_keys=off;"+schema)
-	x := l.begin(leader)
-	if _, err := x.try(rebuild); err == nil {
-		t.Fatal("the rebuild has succeeded")
-	}
-	x.finish()
+	l.command(&commandpb.Command{Body: &commandpb.Command_Transaction{Transaction: &commandpb.Transaction{
+		Steps: []*commandpb.Step{{Kind: &commandpb.Step_Statement{Statement: withArguments(rebuild)}, Extended: sqlite.CodeError}},
+	}}})
 	l.script("pragma foreign_keys=off; insert into v values ('y')")
 	follower, source := openEngine(t, Config{}), openEngine(t, Config{})
 	l.apply(source)
@@ -53,5 +53,74 @@ func TestTornIndex(t *testing.T) {
 		if got := answerOf(t, e, check) + " " + answerOf(t, e, search); got != "ok x" {
 			t.Errorf("after the repair, the %s returns %q", name, got)
 		}
+	}
+}
+
+// A statement that SQLite stops between the indexes of a row leaves nothing, and its transaction continues.
+func TestTornStatementIsTakenBack(t *testing.T) {
+	t.Parallel()
+	const (
+		large = `create table t(id integer primary key, a, b); create index tb on t(b); create index ta on t(a);
+			insert into t values (1, 'x', zeroblob(3000000))`
+		text   = "create virtual table t using fts5(a); insert into t values ('x');"
+		search = "select count(*) from t('x')"
+	)
+	for _, test := range []struct{ name, schema, failing, query string }{
+		{"delete", large, "delete from t where id = 1", "select count(*) from t where a = 'x'"},
+		{"replace", large, "replace into t values (1, 'y', 1)", "select count(*) from t where a = 'x'"},
+		{"key", text + "create table u(c references t_docsize(sz))", "insert into t(t) values ('rebuild')", search},
+		{"expression", text + "create index i on t_docsize(abs(-9223372036854775806 - id))", "insert into t values ('x')", search},
+		{"two rows", text + "create index i on t_docsize(abs(-9223372036854775805 - id))", "insert into t values ('x'), ('x')", search},
+		{"content", `create table c(a); insert into c values ('x'); create view w as select rowid as id, a from c;
+			create virtual table t using fts5(a, content=w, content_rowid=id); insert into t(t) values ('rebuild'); drop view w;
+			create view w as select rowid as id, iif(a = 'x', json(a), a) as a from c`, "insert into t(t) values ('rebuild')", search},
+		{"column", `create table c(a); insert into c values ('x'); create virtual table t using fts5(a, content=c);
+			insert into t(t) values ('rebuild'); alter table c rename a to b`, "insert into t(t) values ('rebuild')", search},
+	} {
+		for kind, begin := range map[string]func(*log, *Engine) *interactive{
+			"exclusive": (*log).begin, "concurrent": (*log).beginConcurrent,
+		} {
+			t.Run(test.name+" "+kind, func(t *testing.T) {
+				l, e := openAt(t, model.NewestVersion)
+				l.must(e, "pragma foreign_keys=off; create table done(v);"+test.schema)
+				l.changeSetting(model.SettingMaxValue, "2097152")
+				l.apply(e)
+				x := begin(l, e)
+				x.must("insert into done values (1)")
+				if _, err := x.try(test.failing); err == nil || x.Err() != nil {
+					t.Fatalf("the statement returns %v, and the transaction %v", err, x.Err())
+				}
+				x.must("insert into done values (2)")
+				x.finish()
+				l.changeSetting(model.SettingMaxValue, "")
+				l.mustSet(e.set)
+				got := answerOf(t, e, "select group_concat(v) from done") + " " + answerOf(t, e, test.query) + " " +
+					answerOf(t, e, "pragma integrity_check")
+				if got != "1,2 1 ok" {
+					t.Errorf("got %q", got)
+				}
+			})
+		}
+	}
+}
+
+// A failed statement that only searches a full-text table, or that it refuses at once, is a step like any other.
+func TestWholeStatementIsNotTakenBack(t *testing.T) {
+	t.Parallel()
+	l, e := openAt(t, model.NewestVersion)
+	l.must(e, `create table c(a); insert into c values ('x'), ('x'); create view w as select rowid as id, a from c;
+		create virtual table t using fts5(a, content=w, content_rowid=id); insert into t(t) values ('rebuild');
+		create virtual table plain using fts5(a); create table picked(id unique); insert into picked values (2)`)
+	x := l.beginConcurrent(e)
+	x.must("insert into plain(rowid, a) values (1, 'x')")
+	for _, text := range []string{"insert or fail into picked select rowid from t('x')", "insert into plain(rowid, a) values (1, 'y')"} {
+		if _, err := x.try(text); err == nil || x.KeepsLock() {
+			t.Fatalf("%s returns %v, and keeps the lock: %t", text, err, x.KeepsLock())
+		}
+	}
+	x.finish()
+	l.mustSet(e.set)
+	if got := answerOf(t, e, "select count(*) from picked"); got != "2" {
+		t.Errorf("OR FAIL has left %s rows", got)
 	}
 }

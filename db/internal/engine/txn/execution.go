@@ -224,7 +224,7 @@ func (e *execution) write() error {
 	o := e.describeWrite()
 	t.beginWrite(o.Executed)
 	defer t.endWrite(e.conn)
-	clockReads := w.Conn.ClockReads()
+	clockReads, changes := w.Conn.ClockReads(), w.Conn.TotalChanges()
 	var storeErr error // an error of storing rows must not end a recorded statement
 	got, err := w.Step(e.stmt, func() error {
 		return model.Drain(e.stmt, func() error {
@@ -236,6 +236,9 @@ func (e *execution) write() error {
 	})
 	if _, isFatal := errors.AsType[*writer.FatalError](err); isFatal {
 		return err
+	}
+	if err != nil && w.MayBeTorn(e.stmt, err, changes) {
+		return &tornError{err}
 	}
 	e.setOutcome(got)
 	o.result = e.hash.ofWrite(w, got, err)
