@@ -101,6 +101,9 @@ func (p *Preparer) prepare(text string) (stmt *sqlite.Stmt, rest string, err err
 		}
 	}
 	stmt, rest, err = p.prepareFirst(text)
+	if p.Analysis.droppedTable != "" && p.Conn.ForeignKeys() && model.PlainDrops.In(current.Version) {
+		return p.preparePlainDrop(stmt, text)
+	}
 	if err == nil && p.Analysis.droppedTable != "" {
 		stmt, err = p.keepReferences(stmt)
 	} else if p.Analysis.droppedTable != "" {
@@ -131,6 +134,19 @@ func (p *Preparer) prepare(text string) (stmt *sqlite.Stmt, rest string, err err
 		return nil, "", err
 	}
 	return nil, "", p.Settings().Named(err)
+}
+
+// preparePlainDrop replaces a DROP TABLE by one without foreign keys, whose actions would change other tables. The
+// writer checks at the end of the transaction that no row has lost its parent. withKeys is nil if it did not compile.
+func (p *Preparer) preparePlainDrop(withKeys *sqlite.Stmt, text string) (stmt *sqlite.Stmt, rest string, err error) {
+	if withKeys != nil {
+		_ = withKeys.Finalize() // it has not run
+	}
+	p.Conn.SetForeignKeys(false)
+	defer p.Conn.SetForeignKeys(true)
+	stmt, rest, err = p.prepare(text)
+	p.Analysis.Rebuilt = p.Analysis.DroppedTable()
+	return stmt, rest, err
 }
 
 // isParameterZero reports whether err rejects the parameter ?0. This error is not caused by a limit.

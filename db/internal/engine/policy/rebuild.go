@@ -17,6 +17,8 @@ import (
 //
 // Such a DROP TABLE runs without foreign keys, unless the session has asked for them. The writer checks the outcome at
 // the end of the transaction.
+//
+// With the rule PlainDrops every DROP TABLE runs so, and only earlier entries need the guesses of this file.
 
 // keepReferences replaces a prepared DROP TABLE by one without foreign keys if it belongs to a rebuild. EXPLAIN shows
 // this too.
@@ -86,7 +88,8 @@ func (p *Preparer) noteRenaming(text string) {
 	}
 	_, to := qualifiedName(&s)
 	f.Renamed = Renaming{from, to}
-	if p.Conn.LegacyAlterTable() && p.HasKeysByDefault() && model.MovesAside(from, to) {
+	if !model.PlainDrops.In(f.version) && p.Conn.LegacyAlterTable() && p.HasKeysByDefault() &&
+		model.MovesAside(from, to) {
 		f.Rebuilt = from
 	}
 }

@@ -90,7 +90,7 @@ func (w *Writer) beforeMigrationStep(stmt *sqlite.Stmt) (*cascade, error) {
 		return nil, nil
 	}
 	check := w.takeCensus
-	if m.isAlone {
+	if m.isAlone && !w.Follows(model.PlainDrops) {
 		check = w.Preparer.CheckLoneDrop
 	}
 	if err := check(); err != nil {

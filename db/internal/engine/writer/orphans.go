@@ -170,10 +170,7 @@ func (w *Writer) checkOrphans() (err error) {
 			return err
 		}
 		if o := now[parent.name]; o.count > parent.orphans {
-			return foreignKeyError(fmt.Sprintf(": rows of %s have lost their parents in the dropped table %s, so the "+
-				"transaction was rolled back; give its name to a copy with these parents, delete the referring rows "+
-				"first, or begin the session with PRAGMA foreign_keys=on (for ON DELETE actions) or off (to keep them)",
-				sqltext.QuoteName(o.child), sqltext.QuoteName(parent.name)))
+			return w.orphanError(sqltext.QuoteName(o.child), sqltext.QuoteName(parent.name))
 		}
 	}
 	if m.census == nil {
@@ -185,6 +182,19 @@ func (w *Writer) checkOrphans() (err error) {
 	}
 	w.Conn.ClearDeferredFKs()
 	return nil
+}
+
+// orphanError returns the error for the rows of a table whose parent was dropped.
+func (w *Writer) orphanError(child, parent string) error {
+	if w.Follows(model.PlainDrops) {
+		return foreignKeyError(fmt.Sprintf(": rows of %[1]s refer to the dropped table %[2]s, so the transaction was "+
+			"rolled back; drop %[1]s first, run DELETE FROM %[2]s first (for ON DELETE actions), replace %[2]s within "+
+			"one transaction, or begin the session with PRAGMA foreign_keys=off", child, parent))
+	}
+	return foreignKeyError(fmt.Sprintf(": rows of %s have lost their parents in the dropped table %s, so the "+
+		"transaction was rolled back; give its name to a copy with these parents, delete the referring rows "+
+		"first, or begin the session with PRAGMA foreign_keys=on (for ON DELETE actions) or off (to keep them)",
+		child, parent))
 }
 
 // foreignKeyError returns SQLite's error for a violation, with details after its text.

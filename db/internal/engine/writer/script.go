@@ -53,7 +53,7 @@ func (w *Writer) script(s *commandpb.Script, r *model.Result) (err error) {
 	}
 	r.Statement, r.SQL = 0, ""
 	w.reportCascades(r)
-	if len(r.Statements) == 1 { // it is no transaction, and a later request completes its rebuild
+	if len(r.Statements) == 1 && !w.Follows(model.PlainDrops) { // a later request completes its rebuild
 		return nil
 	}
 	return w.checkMigration()
