@@ -113,6 +113,9 @@ func (c *Conn) SetAuthorizer(key string, decide func(Action) Decision) {
 		if c.unfactored {
 			c.stopFactoring()
 		}
+		if c.expectsAborts() {
+			c.expectAbort(Op(op))
+		}
 		if c.like.blobs {
 			c.demandJournal(Op(op), arg1)
 		}

@@ -28,6 +28,9 @@ func (c *Conn) compiledFlags() uint64 {
 	}
 	const compiled = lib.SQLITE_ForeignKeys | lib.SQLITE_DeferFKs | lib.SQLITE_RecTriggers | lib.SQLITE_DqsDML
 	flags := *c.lib.Flags.of(c.db) & compiled
+	if c.expectsAborts() {
+		flags |= 1 << 63
+	}
 	if c.like.blobs {
 		flags |= uint64(LikeBlobs) << 32
 	}

@@ -87,14 +87,19 @@ func isConstant(t sqltext.Token) bool {
 
 // stopFactoring clears Parse.okConstFactor of the statement that is being compiled. SelfTest checks its position.
 func (c *Conn) stopFactoring() {
-	bitFields := uintptr(c.lib.Extended.OnConflict+2) &^ 1
-	okConstFactor := uint16(1 << 7)
-	if isBigEndian := binary.NativeEndian.Uint16([]byte{0, 1}) == 1; isBigEndian {
-		okConstFactor = 1 << 8
-	}
+	const okConstFactor = 7
 	if p := *c.lib.Parse.of(c.db); p != 0 {
-		*at[uint16](p + bitFields) &^= okConstFactor
+		fields, bit := c.lib.parseBit(p, okConstFactor)
+		*fields &^= bit
 	}
+}
+
+// parseBit returns the bit fields of a Parse, and the mask of the one at a position.
+func (l *Library) parseBit(parse uintptr, position int) (fields *uint16, mask uint16) {
+	if isBigEndian := binary.NativeEndian.Uint16([]byte{0, 1}) == 1; isBigEndian {
+		position = 15 - position
+	}
+	return at[uint16](parse + uintptr(l.Extended.OnConflict+2)&^1), 1 << position
 }
 
 // testFactoring checks that stopFactoring makes a constant part of the program before its end.

@@ -259,15 +259,20 @@ func testLegacyAlterTable(c *Conn, _ *Clock) error {
 }
 
 // testJournal checks that HasJournal reports whether SQLite undoes a statement that fails at its second row. The statements
-// differ only in a constraint that does not fail, so that no other bit of the statement can pass the test.
+// differ only in a constraint that does not fail, or in Options.WholeStatements, so that no other bit can pass the test.
 func testJournal(c *Conn, _ *Clock) error {
 	if err := c.Exec("CREATE TABLE plain(a INTEGER) STRICT; CREATE TABLE checked(a INTEGER NOT NULL) STRICT; BEGIN"); err != nil {
 		return err
 	}
+	c.SetAuthorizer("", func(Action) Decision { return Allow })
 	for _, t := range []struct {
-		table, rows string
-		journal     bool
-	}{{"plain", "1", false}, {"checked", "0", true}} {
+		table, rows    string
+		whole, journal bool
+	}{{"plain", "0", true, true}, {"plain", "1", false, false}, {"checked", "0", false, true}} {
+		if t.whole && c.basic {
+			continue
+		}
+		c.wholeStatements = t.whole
 		s, _, err := c.Prepare("INSERT INTO " + t.table + " VALUES (1), ('text')")
 		if err != nil {
 			return err

@@ -99,14 +99,11 @@ func (c *Conn) matchBlobs(tls *libc.TLS, ctx uintptr, argc int32, argv uintptr) 
 // demandJournal gives the write that is being compiled a statement journal if it can fail. SQLite does not expect that
 // the expression of an index fails for a stored row, as it can in matchBlobs, and would leave the row half deleted.
 func (c *Conn) demandJournal(op Op, table uintptr) {
-	if op != OpInsert && op != OpUpdate && op != OpDelete || c.authorizer.internal {
-		return
-	}
 	// With a journal, an insert that violates a foreign key would change last_insert_rowid() before it fails.
 	if op == OpInsert && !c.like.spoilsCounters && !c.hasComputedIndex(goString(table)) {
 		return
 	}
-	if p := *c.lib.Parse.of(c.db); *c.lib.Extended.ParseFlags.of(p)&lib.SQLITE_PREPARE_NO_VTAB == 0 { // not of a module
+	if p := c.parseOfWrite(op); p != 0 {
 		*c.lib.Extended.MultiWrite.of(p) = 1
 	}
 }

@@ -29,6 +29,8 @@ func (w *Writer) script(s *commandpb.Script, r *model.Result) (err error) {
 	if w.Follows(model.AvoidedIDs) {
 		run.reserved = s.Reservations
 	}
+	w.Conn.SuspendWholeStatements(true) // a failed script is undone as a whole, see protect
+	defer w.Conn.SuspendWholeStatements(false)
 	before := model.SessionValuesOf(w.Conn)
 	before.DeferForeignKeys = w.Conn.DeferForeignKeys()
 	run.keepsDeferral = true

@@ -1,0 +1,35 @@
+package sqlite
+
+import lib "modernc.org/sqlite/lib"
+
+// SQLite opens a statement journal only if a statement can change several rows (Parse.isMultiWrite) and has a constraint
+// or a function that may fail (Parse.mayAbort). It does not expect other errors, such as a wrong type in a STRICT table
+// or the overflow of sum(), and then keeps the earlier rows.
+
+// SuspendWholeStatements turns Options.WholeStatements off or on again for newly prepared statements. A caller that
+// undoes a failed statement by other means needs no journal, which doubles the time of a large UPDATE.
+func (c *Conn) SuspendWholeStatements(suspended bool) { c.wholeSuspended = suspended }
+
+func (c *Conn) expectsAborts() bool { return c.wholeStatements && !c.wholeSuspended }
+
+// expectAbort sets Parse.mayAbort of the write that is being compiled, as any NOT NULL does. The program stays the same.
+// SelfTest checks the position of the bit.
+func (c *Conn) expectAbort(op Op) {
+	const mayAbort = 1
+	if p := c.parseOfWrite(op); p != 0 {
+		fields, bit := c.lib.parseBit(p, mayAbort)
+		*fields |= bit
+	}
+}
+
+// parseOfWrite returns the Parse for which the authorizer is called if the operation is a write of a user, or else 0.
+func (c *Conn) parseOfWrite(op Op) uintptr {
+	if op != OpInsert && op != OpUpdate && op != OpDelete || c.authorizer.internal {
+		return 0
+	}
+	p := *c.lib.Parse.of(c.db)
+	if *c.lib.Extended.ParseFlags.of(p)&lib.SQLITE_PREPARE_NO_VTAB != 0 { // of a module
+		return 0
+	}
+	return p
+}
