@@ -34,6 +34,9 @@ func (c *Conn) compiledFlags() uint64 {
 	if c.like.blobs {
 		flags |= uint64(LikeBlobs) << 32
 	}
+	if c.hasStrictQuotes() {
+		flags |= uint64(QuotedStrings) << 32
+	}
 	return flags
 }
 

@@ -23,6 +23,8 @@ const (
 	SuspendedKeys
 	// NoLikeBlobs overrides Defaults.LikeBlobs.
 	NoLikeBlobs
+	// QuotedStrings overrides Defaults.StrictQuotes, but not Defaults.NoQuotedStrings.
+	QuotedStrings
 )
 
 // Defaults are behaviours that a database chooses for its sessions. The zero value is that of SQLite.
@@ -32,6 +34,8 @@ type Defaults struct {
 	// NoQuotedStrings makes an unknown name in double quotes an error instead of a text, except in the definition of a
 	// table or an index.
 	NoQuotedStrings bool
+	// StrictQuotes does so only in the text of a statement. The views and triggers that it uses keep their texts.
+	StrictQuotes bool
 }
 
 const (

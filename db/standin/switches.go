@@ -21,6 +21,9 @@ import (
 // renewalInterval is the least time between two such repetitions.
 const renewalInterval = 5 * time.Second
 
+// quotedStrings permits texts in double quotes, as all three drivers do.
+const quotedStrings = "PRAGMA quoted_strings=on"
+
 // switches contains what a connection needs from its session.
 type switches struct {
 	likeBlobs, utc bool
@@ -88,8 +91,13 @@ func (c *Conn) imitate(ctx context.Context, pragmas []string) error {
 
 // renewSwitches sets the switches again if that is due.
 func (c *Conn) renewSwitches(ctx context.Context) (err error) {
-	if s := c.switches; (s.likeBlobs || !s.utc) && c.AutoCommit() && time.Since(s.renewed) >= renewalInterval {
+	switch s := &c.switches; {
+	case !c.AutoCommit() || time.Since(s.renewed) < renewalInterval:
+	case s.likeBlobs || !s.utc:
 		_, err = c.setSwitches(ctx)
+	default:
+		s.renewed = time.Now()
+		_, err = c.ask(ctx, quotedStrings)
 	}
 	return err
 }
@@ -97,8 +105,8 @@ func (c *Conn) renewSwitches(ctx context.Context) (err error) {
 // setSwitches executes the pragmas, and returns the value of recursive_triggers.
 func (c *Conn) setSwitches(ctx context.Context) (recursive bool, err error) {
 	s := &c.switches
-	values, err := c.ask(ctx, fmt.Sprintf(
-		"PRAGMA like_blobs=%t; PRAGMA local_time=%t; PRAGMA recursive_triggers; PRAGMA like_blobs", s.likeBlobs, s.utc))
+	values, err := c.ask(ctx, fmt.Sprintf(quotedStrings+
+		"; PRAGMA like_blobs=%t; PRAGMA local_time=%t; PRAGMA recursive_triggers; PRAGMA like_blobs", s.likeBlobs, s.utc))
 	if err != nil {
 		return false, err
 	}

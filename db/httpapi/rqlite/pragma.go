@@ -3,6 +3,7 @@ package rqlite
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/httpapi/internal/stateless"
@@ -27,8 +28,25 @@ func (x *execution) guard() stateless.Guard {
 	return stateless.Guard{Conn: x.conn, Losses: &x.losses, Database: x.conn.Database(), Owns: owns, Ahead: true}
 }
 
+// permitQuotedStrings lets the statements have texts in double quotes, as rqlite does. Its own examples have them.
+func (x *execution) permitQuotedStrings() error {
+	if !slices.ContainsFunc(x.statements, func(s driver.Statement) bool { return strings.Contains(s.SQL, `"`) }) {
+		return nil
+	}
+	results, err := x.conn.Execute(x.ctx, driver.Request{
+		SQL: "PRAGMA quoted_strings=on", ReadOnly: true, Level: driver.LevelLocal,
+	})
+	if err != nil {
+		return err
+	}
+	return results.Close()
+}
+
 // checkPragmas returns an error if the statements change a pragma for later requests, or continue a rebuild whose pragma has ended.
 func (x *execution) checkPragmas() error {
+	if err := x.permitQuotedStrings(); err != nil {
+		return err
+	}
 	if err := stateless.CheckPragmas(x.ctx, x.conn, x.each); err != nil {
 		return err
 	}

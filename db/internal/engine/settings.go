@@ -15,8 +15,8 @@ import (
 
 // ChangedSettings returns the settings whose values are not the defaults.
 func (e *Engine) ChangedSettings() map[string]string {
-	changed := e.Settings()
-	maps.DeleteFunc(changed, func(name, value string) bool { return value == model.SettingDefaults[name] })
+	changed, defaults := e.Settings(), model.WithDefaults(model.WithFormerDefaults(nil, e.Execution()))
+	maps.DeleteFunc(changed, func(name, value string) bool { return value == defaults[name] })
 	return changed
 }
 

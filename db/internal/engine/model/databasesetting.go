@@ -47,7 +47,7 @@ func CopySettings(values map[string]string, from, to string) map[string]string {
 func SettingsIn(database string, s Settings, ofCluster, ofDatabases map[string]string) Settings {
 	table := s.table()
 	for _, d := range sessionDefaults {
-		value := cmp.Or(ofDatabases[d.name+"."+database], ofCluster[d.name], d.initial)
+		value := cmp.Or(ofDatabases[d.name+"."+database], ofCluster[d.name], d.initialIn(s.Version))
 		_ = table.parse(d.name, value) // it is valid
 	}
 	return s

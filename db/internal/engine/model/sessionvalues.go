@@ -19,8 +19,8 @@ type SessionValues struct {
 	// DeferForeignKeys reports whether the next transaction begins with PRAGMA defer_foreign_keys. As in SQLite, this
 	// may be a single statement that uses the database.
 	DeferForeignKeys bool
-	// Switches are set by the pragmas recursive_triggers, like_blobs and local_time, also inside a transaction.
-	// Two more follow PRAGMA foreign_keys.
+	// Switches are set by the pragmas recursive_triggers, like_blobs, local_time and quoted_strings, also inside a
+	// transaction. Two more follow PRAGMA foreign_keys.
 	Switches sqlite.Switches
 }
 
@@ -32,6 +32,9 @@ func KnownSwitches(version uint32) sqlite.Switches {
 	}
 	if SessionDefaults.In(version) {
 		known |= sqlite.NoLikeBlobs
+	}
+	if StrictQuotes.In(version) {
+		known |= sqlite.QuotedStrings
 	}
 	return known
 }

@@ -17,6 +17,7 @@ const (
 	SettingForeignKeys       = "sql.foreign_keys"
 	SettingRecursiveTriggers = "sql.recursive_triggers"
 	SettingLongJobs          = "sql.long_jobs"
+	settingQuotedStrings     = "sql.quoted_strings"
 	SettingMaxRows           = "sql.max_rows"
 	SettingMaxSteps          = "sql.max_steps"
 	SettingMaxBytes          = "sql.max_bytes"
@@ -44,6 +45,8 @@ const (
 	UpgradeManual = "manual"
 	// AlwaysConcurrent is a value of SettingTransactions.
 	AlwaysConcurrent = "always-concurrent"
+	// quotedInSchema is a value of settingQuotedStrings.
+	quotedInSchema = "schema"
 	// LimitOfNode is the value of a time limit that each node takes from its configuration.
 	LimitOfNode = "node"
 )
@@ -135,6 +138,18 @@ func WithDefaults(values map[string]string) map[string]string {
 	for name, value := range values {
 		if _, known := all[name]; !known || value != "" {
 			all[name] = value
+		}
+	}
+	return all
+}
+
+// WithFormerDefaults adds the missing settings whose default in an execution version is not that of the newest.
+func WithFormerDefaults(values map[string]string, version uint32) map[string]string {
+	all := make(map[string]string)
+	maps.Copy(all, values)
+	for _, row := range allSettings {
+		if initial := row.initialIn(version); initial != row.initial && all[row.name] == "" {
+			all[row.name] = initial
 		}
 	}
 	return all

@@ -100,6 +100,8 @@ type Analysis struct {
 	BeganTransaction bool
 	// recursiveTriggers and likeBlobs are the settings of the database.
 	recursiveTriggers, likeBlobs bool
+	// quotedStrings reports whether the statements of the session may have texts in double quotes.
+	quotedStrings bool
 	// version is the execution version in use.
 	version uint32
 }

@@ -39,6 +39,7 @@ func NewPreparer(conn *sqlite.Conn, r Role, current func() model.Settings) *Prep
 	switch r { // a reader gets what was classified
 	case RoleClassifier:
 		p.definitions = &definitions{conn: conn, maxTokens: MaxReadTokens}
+		conn.SetSwitches(sqlite.QuotedStrings, false) // it knows no session, and the execution checks the quotes
 	case RoleWriter:
 		p.definitions = &definitions{conn: conn, maxTokens: MaxWriteTokens}
 	}
@@ -89,6 +90,7 @@ func (p *Preparer) prepare(text string) (stmt *sqlite.Stmt, rest string, err err
 	p.Analysis = Analysis{
 		violated: violated != 0, recursiveTriggers: current.RecursiveTriggers, version: current.Version,
 		onReader: p.role == RoleReader, switches: p.Conn.Switches(), likeBlobs: current.Defaults.LikeBlobs,
+		quotedStrings: p.Conn.QuotedStrings(),
 	}
 	p.readsSchemaRowID = false
 	if p.role == RoleWriter && model.IsolatedStatements.In(current.Version) {

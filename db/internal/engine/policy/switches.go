@@ -12,6 +12,7 @@ var switchPragmas = map[string]struct{ on, off sqlite.Switches }{
 	"recursive_triggers": {sqlite.RecursionOn, sqlite.RecursionOff},
 	"like_blobs":         {sqlite.LikeBlobs, sqlite.NoLikeBlobs},
 	"local_time":         {off: sqlite.NoLocalTime},
+	"quoted_strings":     {on: sqlite.QuotedStrings},
 }
 
 // checkSwitch notes the effect of a PRAGMA for a switch of the session, and reports whether SQLite must ignore it.
@@ -19,7 +20,7 @@ func (f *Analysis) checkSwitch(name string, a sqlite.Action) (ignore bool) {
 	s, is := switchPragmas[name]
 	s.off &= model.KnownSwitches(f.version)
 	switch {
-	case !is || !model.SessionSwitches.In(f.version):
+	case !is || !model.SessionSwitches.In(f.version) || s.on&^model.KnownSwitches(f.version) != 0:
 		return false
 	case a.HasArg2 && pragmaSwitch(a.Arg2):
 		f.Switches = model.SwitchChange{Set: s.on, Clear: s.off}
@@ -27,6 +28,8 @@ func (f *Analysis) checkSwitch(name string, a sqlite.Action) (ignore bool) {
 		f.Switches = model.SwitchChange{Set: s.off, Clear: s.on}
 	case name == "recursive_triggers": // SQLite knows its value
 		return false
+	case name == "quoted_strings":
+		f.replacement = answers(strconv.FormatBool(f.quotedStrings)).query(name)
 	default:
 		own := f.switches & (s.on | s.off)
 		on := own == s.on || own == 0 && name == "like_blobs" && f.likeBlobs

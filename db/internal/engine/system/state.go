@@ -167,6 +167,7 @@ func (s *State) loadSettings(conn *sqlite.Conn) error {
 	delete(stored, EpochRow)
 	delete(stored, predecessorsRow)
 	stored, s.DatabaseSettings = model.SplitSettings(stored)
+	stored = model.WithFormerDefaults(stored, s.Execution.Version)
 	s.Settings = model.WithDefaults(stored)
 	for name := range s.Settings {
 		if r, _ := model.RuleOfSetting(name, ""); !r.In(s.Execution.Version) {
