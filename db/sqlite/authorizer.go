@@ -116,7 +116,7 @@ func (c *Conn) SetAuthorizer(key string, decide func(Action) Decision) {
 		if c.expectsAborts() {
 			c.expectAbort(Op(op))
 		}
-		if c.like.blobs {
+		if c.like.blobs && c.like.optional {
 			c.demandJournal(Op(op), arg1)
 		}
 		return c.authorizer.check(op, arg1, arg2, db, trigger)

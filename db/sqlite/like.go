@@ -24,8 +24,8 @@ type like struct {
 	// definitions are those of both functions. blobs reports whether LikeBlobs is in effect.
 	definitions []*lib.TFuncDef
 	blobs       bool
-	// ranges is Options.LikeRanges, and spoilsCounters Options.LikeSpoilsCounters.
-	ranges, spoilsCounters bool
+	// These are Options.LikeRanges, Options.LikeSpoilsCounters and Options.OptionalLike.
+	ranges, spoilsCounters, optional bool
 }
 
 // installLike replaces the functions for LIKE and GLOB. The planner recognizes them by flags that only built-in

@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -32,6 +33,8 @@ func (l *like) allowRanges(on bool) {
 func (s *Stmt) mayUseRanges() (calls bool) {
 	codes := &s.c.lib.Extended.Opcodes
 	const schemaRoot = 1
+	var roots []int32
+	callsGlob := false
 	for program := range s.programs() {
 		for _, op := range program {
 			switch op.opcode {
@@ -41,15 +44,35 @@ func (s *Stmt) mayUseRanges() (calls bool) {
 				if op.p2 == schemaRoot {
 					return false
 				}
+				roots = append(roots, op.p2)
 			case codes.Function:
 				called := at[lib.TFuncDef](at[lib.Tsqlite3_context](op.p4).FpFunc)
 				if slices.Contains(s.c.like.definitions, called) {
 					calls = calls || s.c.like.spoilsCounters || !codes.beginsWithWildcard(program, op.p2, called)
+					callsGlob = callsGlob || called.FfuncFlags&lib.SQLITE_FUNC_CASE != 0
 				}
 			}
 		}
 	}
-	return calls
+	return calls && (callsGlob || s.c.like.optional || s.c.hasNoCaseIndex(roots))
+}
+
+// hasNoCaseIndex reports whether a table of the main database with one of the trees has an index that LIKE can search.
+// Most have none, and their statements need not be compiled for each run.
+func (c *Conn) hasNoCaseIndex(roots []int32) bool {
+	isNoCase := func(collation uintptr) bool { return bytes.EqualFold(terminated(collation), []byte("nocase")) }
+	for t := range tablesOf(c.schema(0)) {
+		isUsed, has := slices.Contains(roots, int32(t.Ftnum)), false
+		for p := t.FpIndex; p != 0; p = at[lib.TIndex](p).FpNext {
+			x := at[lib.TIndex](p)
+			isUsed = isUsed || slices.Contains(roots, int32(x.Ftnum))
+			has = has || slices.ContainsFunc(unsafe.Slice(at[uintptr](x.FazColl), x.FnColumn), isNoCase)
+		}
+		if isUsed && has {
+			return true
+		}
+	}
+	return false
 }
 
 // beginsWithWildcard reports whether a program loads a literal pattern without a prefix into a register, and no other

@@ -1,6 +1,8 @@
 package sqlite
 
 import (
+	"errors"
+
 	"modernc.org/libc"
 	lib "modernc.org/sqlite/lib"
 )
@@ -100,8 +102,15 @@ func (c *Conn) matchBlobs(tls *libc.TLS, ctx uintptr, argc int32, argv uintptr) 
 	}
 }
 
-// demandJournal gives the write that is being compiled a statement journal if it can fail. SQLite does not expect that
-// the expression of an index fails for a stored row, as it can in matchBlobs, and would leave the row half deleted.
+// IsBlobInSchema reports whether an error is that of matchBlobs. SQLite does not expect that the expression of an index
+// fails for a stored row. A statement without a journal leaves the row half deleted, so the caller must roll back.
+func IsBlobInSchema(err error) bool {
+	failed, is := errors.AsType[*Error](err)
+	return is && failed.Message == blobInSchema
+}
+
+// demandJournal gives the write that is being compiled a statement journal if it can fail, see IsBlobInSchema and
+// Options.OptionalLike.
 func (c *Conn) demandJournal(op Op, table uintptr) {
 	// With a journal, an insert that violates a foreign key would change last_insert_rowid() before it fails.
 	if op == OpInsert && !c.like.spoilsCounters && !c.hasComputedIndex(goString(table)) {

@@ -74,12 +74,12 @@ func (w *Writer) Step(stmt *sqlite.Stmt, steps func() error) (o StepOutcome, err
 
 // MayBeTorn reports whether a step that has failed may have changed a row and only some of its indexes. SQLite expects
 // no error between these changes, and so has no journal for them. One occurs if a stored value exceeds a lowered limit,
-// or if a virtual table fails in SQL of a user or after a write to its shadow tables. changes is total_changes() before
-// the step.
+// if LIKE in an index would match a blob, or if a virtual table fails in SQL of a user or after a write to its shadow
+// tables. changes is total_changes() before the step.
 func (w *Writer) MayBeTorn(stmt *sqlite.Stmt, err error, changes int64) bool {
 	code, _ := model.Codes(err)
 	inModule := stmt.WritesVirtual() && (stmt.NestsUserSQL() || w.Conn.TotalChanges() != changes)
-	return !stmt.HasJournal() && (code == sqlite.CodeTooBig || inModule)
+	return !stmt.HasJournal() && (code == sqlite.CodeTooBig || sqlite.IsBlobInSchema(err) || inModule)
 }
 
 // Savepoint executes a savepoint statement of a user as a step.
