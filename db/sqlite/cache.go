@@ -29,13 +29,14 @@ func (c *Conn) compiledFlags() uint64 {
 	const compiled = lib.SQLITE_ForeignKeys | lib.SQLITE_DeferFKs | lib.SQLITE_RecTriggers | lib.SQLITE_DqsDML
 	flags := *c.lib.Flags.of(c.db) & compiled
 	if c.expectsAborts() {
-		flags |= 1 << 63
+		const mayAbort = 1 << 63
+		flags |= mayAbort
 	}
 	if c.like.blobs {
 		flags |= uint64(LikeBlobs) << 32
 	}
 	if c.hasStrictQuotes() {
-		flags |= uint64(QuotedStrings) << 32
+		flags |= uint64(StrictQuotes) << 32
 	}
 	return flags
 }

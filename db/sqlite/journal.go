@@ -33,3 +33,38 @@ func (c *Conn) parseOfWrite(op Op) uintptr {
 	}
 	return p
 }
+
+// Writes describes where a statement without a journal can fail between two changes. Such a statement changes one row.
+// SQLite computes the new row and its keys before it inserts any of them, but may already have deleted the old ones.
+type Writes struct {
+	// Deletes reports that the statement can delete or replace a row or an entry of an index.
+	Deletes bool
+	// ChecksLater reports that the expression of an index or of a column, or the types of a STRICT table, follow that.
+	ChecksLater bool
+	// Virtual reports that it writes a virtual table, whose module executes several statements.
+	Virtual bool
+}
+
+// Writes examines the programs of the statement and of its triggers. With Options.Basic, all is possible.
+func (s *Stmt) Writes() (w Writes) {
+	if s.handle == 0 || s.c.basic {
+		return Writes{true, true, true}
+	}
+	codes := &s.c.lib.Extended.Opcodes
+	for program := range s.programs() {
+		isHalfDone := false
+		for i := range program {
+			switch program[i].opcode {
+			case codes.Delete, codes.IdxDelete:
+				w.Deletes, isHalfDone = true, true
+			case codes.Insert: // it completes the update of an upsert, which precedes the checks of its insert
+				isHalfDone = false
+			case codes.PureFunc, codes.TypeCheck:
+				w.ChecksLater = w.ChecksLater || isHalfDone
+			case codes.VUpdate:
+				w.Virtual = true
+			}
+		}
+	}
+	return w
+}

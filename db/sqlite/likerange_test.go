@@ -102,8 +102,11 @@ func TestLikeRangesSeeOwnBlobs(t *testing.T) {
 // Only a statement whose pattern may have a prefix pays for the choice of a plan in each run.
 func TestPatternsWithoutPrefix(t *testing.T) {
 	c := mustOpen(t, ":memory:", Options{Create: true, BoundedText: true, LikeRanges: true})
-	mustExec(t, c, "CREATE TABLE t(a TEXT)")
+	mustExec(t, c, "CREATE TABLE t(a TEXT COLLATE NOCASE UNIQUE); CREATE TABLE plain(a TEXT UNIQUE)")
 	c.SetSwitches(LikeBlobs, false)
+	if handleOf(t, c, "SELECT a FROM plain WHERE a LIKE ?").choosesRanges {
+		t.Error("a statement chooses its plan although LIKE can search none of its indexes")
+	}
 	for condition, want := range map[string]bool{
 		"a LIKE '%y%'": false, "a LIKE '_y'": false, "a GLOB '*y' AND a GLOB '[a-z]*'": false,
 		"a LIKE 'y%'": true, "a LIKE '*y%'": true, "a GLOB '%y*'": true, "a LIKE '%y' AND a LIKE ?": true,
@@ -116,7 +119,9 @@ func TestPatternsWithoutPrefix(t *testing.T) {
 
 func TestRefusedInsertKeepsLastRowID(t *testing.T) {
 	for spoils, want := range map[bool]int64{false: 7, true: 1} {
-		c := mustOpen(t, ":memory:", Options{Create: true, BoundedText: true, LikeSpoilsCounters: spoils})
+		c := mustOpen(t, ":memory:", Options{
+			Create: true, BoundedText: true, OptionalLike: true, LikeSpoilsCounters: spoils,
+		})
 		c.SetAuthorizer("", func(Action) Decision { return Allow })
 		c.SetSwitches(LikeBlobs, false)
 		mustExec(t, c, `PRAGMA foreign_keys=on; CREATE TABLE p(id INTEGER PRIMARY KEY); CREATE TABLE c(p REFERENCES p);

@@ -82,7 +82,8 @@ var newest = Table{
 			SeekGT: lib.OP_SeekGT, SeekLE: lib.OP_SeekLE, SeekLT: lib.OP_SeekLT, SetCookie: lib.OP_SetCookie,
 			String: lib.OP_String, String8: lib.OP_String8, VOpen: lib.OP_VOpen, VUpdate: lib.OP_VUpdate,
 			Variable: lib.OP_Variable, Destroy: lib.OP_Destroy, FkCounter: lib.OP_FkCounter, Next: lib.OP_Next,
-			Prev: lib.OP_Prev, Transaction: lib.OP_Transaction,
+			Prev: lib.OP_Prev, Transaction: lib.OP_Transaction, Delete: lib.OP_Delete, IdxDelete: lib.OP_IdxDelete,
+			Insert: lib.OP_Insert, TypeCheck: lib.OP_TypeCheck,
 		},
 		Private: Private{
 			LogFlags: FieldOf(&walState, &walState.FreadOnly), ReadOnlyLog: lib.WAL_RDONLY,

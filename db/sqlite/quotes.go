@@ -17,7 +17,10 @@ import (
 func (c *Conn) QuotedStrings() bool { return !c.defaults.NoQuotedStrings && !c.hasStrictQuotes() }
 
 func (c *Conn) hasStrictQuotes() bool {
-	return c.defaults.StrictQuotes && c.switches&QuotedStrings == 0
+	if c.defaults.NoQuotedStrings { // SQLite itself is strict
+		return false
+	}
+	return c.switches&StrictQuotes != 0 || (c.defaults.StrictQuotes && c.switches&QuotedStrings == 0)
 }
 
 // compileStrictly compiles a statement unless its own text has an unknown name in double quotes.

@@ -1,10 +1,10 @@
 package sqlite
 
 import (
-	"errors"
-
 	"modernc.org/libc"
 	lib "modernc.org/sqlite/lib"
+
+	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // Switches is a set of behaviours that a session chooses. Log entries contain these numbers.
@@ -27,6 +27,8 @@ const (
 	NoLikeBlobs
 	// QuotedStrings overrides Defaults.StrictQuotes, but not Defaults.NoQuotedStrings.
 	QuotedStrings
+	// StrictQuotes has the effect of that default.
+	StrictQuotes
 )
 
 // Defaults are behaviours that a database chooses for its sessions. The zero value is that of SQLite.
@@ -97,20 +99,36 @@ func (c *Conn) matchBlobs(tls *libc.TLS, ctx uintptr, argc int32, argv uintptr) 
 	if call.FisError != 0 || c.lib.program(call.FpVdbe)[call.FiOp].opcode != c.lib.Extended.Opcodes.PureFunc {
 		return
 	}
-	if at[lib.TMem](call.FpOut).Fflags&lib.MEM_Null != 0 || c.lib.ValueInt64(tls, call.FpOut) != 0 {
-		c.lib.fail(tls, ctx, blobInSchema)
+	switch {
+	case at[lib.TMem](call.FpOut).Fflags&lib.MEM_Null == 0 && c.lib.ValueInt64(tls, call.FpOut) == 0:
+	case c.keepsStoredMeaning(call.FpVdbe):
+		c.lib.ResultInt(tls, ctx, 0)
+	default:
+		c.lib.fail(tls, ctx, c.blobRefusal())
 	}
 }
 
-// IsBlobInSchema reports whether an error is that of matchBlobs. SQLite does not expect that the expression of an index
-// fails for a stored row. A statement without a journal leaves the row half deleted, so the caller must roll back.
-func IsBlobInSchema(err error) bool {
-	failed, is := errors.AsType[*Error](err)
-	return is && failed.Message == blobInSchema
+// keepsStoredMeaning reports whether a statement evaluates the expressions of tables as they are stored, without
+// matching blobs. PRAGMA integrity_check must accept each existing row, and a dump or a rebuild must store it again. A
+// session that has asked for LikeBlobs itself gets the error instead.
+func (c *Conn) keepsStoredMeaning(statement uintptr) bool {
+	if c.like.optional {
+		return false
+	}
+	isLoading := !c.ForeignKeys() && c.switches&LikeBlobs == 0
+	return isLoading || sqltext.First(goString(c.lib.SQL(c.tls, statement))).Is("pragma")
 }
 
-// demandJournal gives the write that is being compiled a statement journal if it can fail, see IsBlobInSchema and
-// Options.OptionalLike.
+// blobRefusal returns the error for an expression of a table that would match a blob.
+func (c *Conn) blobRefusal() string {
+	if c.like.optional || c.switches&LikeBlobs != 0 {
+		return blobInSchema
+	}
+	return blobInSchema + ", or let LIKE and GLOB match no blobs with `rsqld set sql.like_blobs.DATABASE=off`"
+}
+
+// demandJournal gives the write that is being compiled a statement journal if it can fail, see Options.OptionalLike.
+// SQLite does not expect that the expression of an index fails for a stored row, as it can in matchBlobs.
 func (c *Conn) demandJournal(op Op, table uintptr) {
 	// With a journal, an insert that violates a foreign key would change last_insert_rowid() before it fails.
 	if op == OpInsert && !c.like.spoilsCounters && !c.hasComputedIndex(goString(table)) {

@@ -230,7 +230,7 @@ type Planner struct {
 type Opcodes struct {
 	Clear, Function, IdxInsert, Integer, OpenRead, OpenWrite, PureFunc, ReadCookie, ReopenIdx     byte
 	RowData, SeekGE, SeekGT, SeekLE, SeekLT, SetCookie, String, String8, VOpen, VUpdate, Variable byte
-	Destroy, FkCounter, Next, Prev, Transaction                                                   byte
+	Delete, Destroy, FkCounter, IdxDelete, Insert, Next, Prev, Transaction, TypeCheck             byte
 }
 
 // Field is the offset of a field with type T in a C structure.

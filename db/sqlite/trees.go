@@ -30,21 +30,6 @@ func (s *Stmt) WrittenByTriggers() (written uint64) {
 	return written
 }
 
-// WritesVirtual reports whether the statement or its triggers write a virtual table. With Options.Basic they always may.
-func (s *Stmt) WritesVirtual() bool {
-	if s.handle == 0 || s.c.basic {
-		return true
-	}
-	for program := range s.programs() {
-		for i := range program {
-			if program[i].opcode == s.c.lib.Extended.Opcodes.VUpdate {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 // trees returns the bits of the trees that one program opens for reading and for writing.
 func (codes *Opcodes) trees(program []operation) (read, written uint64) {
 	for i := range program {

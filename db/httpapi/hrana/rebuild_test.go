@@ -58,6 +58,7 @@ const (
 	keysOff, keysOn     = "PRAGMA foreign_keys=OFF;", "PRAGMA foreign_keys=ON"
 	legacyOn, legacyOff = "pragma legacy_alter_table = on", "pragma legacy_alter_table = off"
 	keysRemedy          = "`rsqld set sql.foreign_keys.default=off`"
+	dropRemedy          = "or the setting sql.foreign_keys"
 	legacyRemedy        = "PRAGMA legacy_alter_table=on lasts only"
 
 	blog = `create table user(id integer primary key, name unique on conflict replace); create table other(a);
@@ -110,14 +111,10 @@ func TestLostPragmas(t *testing.T) {
 		last   string   // statements, separated by semicolons
 		remedy string   // is empty if they succeed
 	}{
-		"drop":                      {[]string{keysOff}, "DROP TABLE `User`", keysRemedy},
-		"drop without references":   {[]string{keysOff, "update post set user = null"}, "drop table user", ""},
-		"drop without the pragma":   {nil, "drop table user", ""},
-		"drop after its end":        {[]string{keysOff, keysOn}, "drop table user", ""},
-		"drop after a use":          {[]string{keysOff + "create table new(a)"}, "drop table user", keysRemedy},
-		"drop after an ignored end": {[]string{keysOff, "begin;" + keysOn + ";commit"}, "drop table user", keysRemedy},
-		"drop with a new reference": {[]string{keysOff, "delete from post", "create table staff(boss references user on delete cascade)",
-			"insert into staff values(1)"}, "drop table user", keysRemedy},
+		"drop":                     {[]string{keysOff}, "DROP TABLE `User`", dropRemedy},
+		"drop without references":  {[]string{keysOff, "update post set user = null"}, "drop table user", ""},
+		"drop without the pragma":  {nil, "drop table user", dropRemedy},
+		"drop after its end":       {[]string{keysOff, keysOn}, "drop table user", dropRemedy},
 		"delete":                   {[]string{keysOff}, "/* all */ delete from user", keysRemedy},
 		"delete after with":        {[]string{keysOff}, "with a as (select 1) delete from user where id in a", keysRemedy},
 		"delete after the posts":   {[]string{keysOff}, "delete from post; delete from user", ""},
@@ -131,13 +128,13 @@ func TestLostPragmas(t *testing.T) {
 		"writes without actions":   {[]string{keysOff}, "insert or abort into user values(2, 'b'); update or abort user set name = id", ""},
 		"rename with a view":       {[]string{view, legacyOn}, rename, legacyRemedy},
 		"rename with a trigger":    {[]string{legacyOn, "create trigger x after insert on other begin delete from user; end"}, rename, legacyRemedy},
-		"rename with own trigger":  {[]string{legacyOn, "create trigger x after insert on user begin delete from other; end"}, rename, ""},
+		"rename with own trigger":  {[]string{legacyOn, "create trigger x after insert on other begin delete from post; end"}, "alter table other rename to old", ""},
 		"rename with references":   {[]string{keysOff, legacyOn}, rename, legacyRemedy},
-		"rename with foreign keys": {[]string{legacyOn}, rename, ""},
+		"rename with foreign keys": {[]string{legacyOn}, rename, legacyRemedy},
 		"rename of another table":  {[]string{view, keysOff, legacyOn}, "alter table other rename to old", ""},
 		"rename of a column":       {[]string{view, legacyOn}, "alter table user rename name to title", ""},
 		"rename after its end":     {[]string{view, legacyOn, legacyOff}, rename, ""},
-		"rename with the pragma":   {[]string{view, legacyOn}, legacyOn + ";" + rename, ""},
+		"rename with the pragma":   {[]string{view, "drop table post", legacyOn}, legacyOn + ";" + rename, ""},
 	} {
 		chosen := slices.Sorted(maps.Keys(forms))
 		if testing.Short() { // each case has one form, always the same
@@ -233,25 +230,23 @@ func TestPragmaLostLater(t *testing.T) {
 	})
 }
 
-// A rebuild keeps the referring rows at every node, although each statement has a stream of its own.
+// A rebuild whose statements each have a stream of their own stops at its drop, at every node. It can continue there.
 func TestRebuildAtAnotherNode(t *testing.T) {
 	withServers(t, 2, func(t *testing.T, s *servers) {
 		s.alone(t, 1, blog)
 		executed := []string{blog}
 		for node := 1; node <= 2; node++ {
-			rebuild := []string{"create table __new_user(id primary key)", "insert into __new_user select id from user",
-				"drop table if exists main.user", "alter table __new_user rename to user"}
+			const copying = "create table __new_user(id primary key); insert into __new_user select id from user"
+			const drop, rename = "drop table if exists main.user", "alter table __new_user rename to user"
 			s.alone(t, 1, keysOff)
-			for _, text := range rebuild {
-				s.alone(t, node, text)
-			}
-			executed = append(append(executed, keysOff), rebuild...)
+			s.alone(t, node, copying)
+			s.pipeline(t, node, executeBody(drop)).expect(t, http.StatusOK, dropRemedy)
+			forms["atomic batch"](t, s, node, []string{drop, rename}).expect(t, http.StatusOK, "")
+			executed = append(executed, keysOff, copying, drop, rename)
 		}
 		// Other statements are still refused, also in a batch with a key.
-		for _, statement := range []string{"drop table user", "delete from user"} {
-			batch := `{"batch":` + chained(inTransaction([]string{statement})) + `}`
-			s.post(t, 1, "/v1/batch", batch, "Idempotency-Key", statement).expect(t, http.StatusOK, keysRemedy)
-		}
+		batch := `{"batch":` + chained(inTransaction([]string{"delete from user"})) + `}`
+		s.post(t, 1, "/v1/batch", batch, "Idempotency-Key", "delete").expect(t, http.StatusOK, keysRemedy)
 		s.expectState(t, executed)
 	})
 }
@@ -264,7 +259,7 @@ func TestPragmaExpires(t *testing.T) {
 		tokenOf(t, s.pipeline(t, 1, `{"requests":[{"type":"store_sql","sql_id":1,"sql":"select 1"},
 			{"type":"execute","stmt":{"sql":"pragma foreign_keys=off"}}]}`))
 		time.Sleep(time.Minute)
-		s.pipeline(t, 1, executeBody("drop table user")).expect(t, http.StatusOK, keysRemedy)
+		s.pipeline(t, 1, executeBody("delete from user")).expect(t, http.StatusOK, keysRemedy)
 		s.expectState(t, []string{blog})
 	})
 }
@@ -315,6 +310,7 @@ func TestLostPragmaBeforeMovingAside(t *testing.T) {
 		s.alone(t, 1, blog)
 		s.alone(t, 1, legacyOn)
 		s.pipeline(t, 1, executeBody("alter table user rename to User_Old")).expect(t, http.StatusOK, legacyRemedy)
+		s.alone(t, 1, legacyOff)
 		s.alone(t, 1, "alter table user rename to person")
 	})
 }

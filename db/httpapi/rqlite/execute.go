@@ -48,7 +48,7 @@ func (c *call) run(k kind) error {
 		return x.queued()
 	}
 	next := 0
-	if x.failed = x.checkPragmas(); x.failed != nil {
+	if x.failed = x.prepareSession(); x.failed != nil {
 		return x.end()
 	}
 	if x.fitsTogether() {
@@ -113,8 +113,8 @@ type execution struct {
 	index      uint64 // the highest log index of a result
 	answered   bool   // the node has begun to answer, so a statement may have been executed
 	failed     error  // the error that ended the request
-	// pragmas contains those of stateless.ProtectiveValues that the statements set.
-	pragmas []string
+	// setsLegacy reports whether the statements set PRAGMA legacy_alter_table.
+	setsLegacy bool
 }
 
 // fitsTogether reports whether all statements are sent to the node at once. The statements of /db/execute are then one
@@ -290,7 +290,7 @@ func (x *execution) wantedIndex() uint64 {
 // and reports errors. The sequence number is the index of the entry. After an error nothing was written, unless the
 // outcome is unknown.
 func (x *execution) queued() error {
-	err := x.checkPragmas()
+	err := x.prepareSession()
 	if err == nil {
 		err = x.enqueue()
 		x.notePragmas()

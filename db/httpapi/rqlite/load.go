@@ -55,7 +55,7 @@ func (c *call) load() error {
 	if err := c.admitWrites(x.statements); err != nil {
 		return err
 	}
-	if x.failed = cmp.Or(checkVirtualTables(script), x.checkPragmas()); x.failed == nil {
+	if x.failed = cmp.Or(checkVirtualTables(script), x.prepareSession()); x.failed == nil {
 		x.alone(x.statements[0])
 	}
 	return x.end()

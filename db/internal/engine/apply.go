@@ -108,7 +108,6 @@ func (e *Engine) applyAll(
 	for len(entries) > 0 {
 		e.expected.horizon.Store(uint64(entries[len(entries)-1].ID.Index))
 		results, chain, err := e.applyNext(h, entries, expired)
-		e.warnOfCascades(results)
 		done(results, chain)
 		entries = entries[len(results):]
 		if err != nil || len(entries) == 0 || len(results) > 0 && expired() {
@@ -116,17 +115,6 @@ func (e *Engine) applyAll(
 		}
 	}
 	return nil
-}
-
-// warnOfCascades logs the drops that may belong to a rebuild which the writer could not recognize.
-func (e *Engine) warnOfCascades(results []raft.Result) {
-	for _, result := range results {
-		r, _ := result.(*model.Result)
-		for _, c := range model.Cascades(r) {
-			e.log.Warn("DROP TABLE has deleted or changed referring rows, because foreign keys are on by default",
-				"table", c.Table, "rows", c.Rows, "index", r.Index)
-		}
-	}
 }
 
 // applyNext applies a restore or a batch at the beginning of entries. Its results are committed, also if it returns an

@@ -193,9 +193,19 @@ func TestSettingBounds(t *testing.T) {
 			t.Errorf("leaders %q: %v", value, err)
 		}
 	}
+	const quotedStrings = "sql.quoted_strings"
+	for value, good := range map[string]bool{"schema": true, "on": true, "off": true, "": true, "views": false} {
+		if err := model.CheckSettings(map[string]string{quotedStrings: value}); (err == nil) != good {
+			t.Errorf("quoted strings %q: %v", value, err)
+		}
+	}
+	words := map[string]bool{
+		model.SettingLearnerRole: true, model.SettingUpgrade: true, model.SettingTransactions: true,
+		model.SettingLeaders: true, quotedStrings: true,
+	}
 	for name, fallback := range model.SettingDefaults {
 		b, isLimit := bounds[name]
-		if !isLimit && name != model.SettingLearnerRole && name != model.SettingUpgrade && name != model.SettingTransactions && name != model.SettingLeaders {
+		if !isLimit && !words[name] {
 			if _, err := time.ParseDuration(fallback); err != nil && fallback != "on" && fallback != "off" && fallback != model.LimitOfNode {
 				t.Errorf("%s is in no list of bounds", name)
 			}

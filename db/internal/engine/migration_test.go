@@ -1,11 +1,9 @@
 package engine
 
 import (
-	"bytes"
 	"cmp"
 	"flag"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -16,10 +14,7 @@ import (
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
-var (
-	migrationCount = flag.Uint64("migrations", 240, "the number of seeds in TestMigrations without -short")
-	firstMigration = flag.Uint64("migrations.seed", 0, "the first seed of TestMigrations")
-)
+var migrationCount = flag.Uint64("migrations", 240, "the number of seeds in TestMigrations without -short")
 
 // The forms of a rebuild of team. COPY is the other name, TABLE a definition, and ROWS the query with its source SOURCE.
 const (
@@ -61,11 +56,9 @@ type migration struct {
 	earlier string
 	// pragmas contains the values of PRAGMA foreign_keys that have reached the connection of the transaction.
 	pragmas, steps []string
-	// isSupported reports that the manual promises success, unless the migration leaves orphans.
-	isSupported bool
-	// refills reports that it expects the actions, and writes the referring tables again.
-	refills  bool
-	isScript bool
+	// renamesFirst reports that the table is moved aside under PRAGMA legacy_alter_table.
+	renamesFirst bool
+	isScript     bool
 }
 
 func generateMigration(seed uint64) (m migration) {
@@ -82,6 +75,7 @@ func generateMigration(seed uint64) (m migration) {
 	m.earlier = "create table team(id integer primary key, name, above" + above + "); create table player" + player +
 		"; create table goal(player" + key("player") + `); create table shop(id integer primary key);
 		create table sale(shop references shop deferrable initially deferred);
+		create table stock(id integer primary key, n int unique) strict; insert into stock values (1, 10), (2, 30);
 		insert into team values (1, 'a', ` + pick("2", "null") + `), (2, 'b', null), (3, null, 1);
 		insert into player values (1, 1), (2, 2), (3, null);` + pick("insert into goal values (1), (2);", "") +
 		sometimes("insert into sale values (7);") + sometimes("insert into goal values (7);")
@@ -89,7 +83,7 @@ func generateMigration(seed uint64) (m migration) {
 
 	r, isTool := recipes[seed/3%uint64(len(recipes))], seed%3 == 0
 	columns, rows := "id integer primary key, name not null, above", "select id, ifnull(name, ''), above from SOURCE"
-	m.pragmas, m.isSupported = strings.Fields(r.pragmas), isTool
+	m.pragmas = strings.Fields(r.pragmas)
 	if !isTool {
 		r.form = pick(copyFirst, copyFirst, renameFirst, copyTwice, copyTemporary, copyByView, swapNames)
 		known := map[bool]string{false: "new_team", true: "team_old"}[r.form == renameFirst]
@@ -99,7 +93,7 @@ func generateMigration(seed uint64) (m migration) {
 			pick("", "", " where id < 3", " where id > 1")
 		// In a pool, each pragma may reach another connection.
 		m.pragmas = slices.DeleteFunc([]string{"off", "on"}, func(string) bool { return rng.IntN(3) > 0 })
-		m.isSupported = r.copy == known && r.form != swapNames && !m.requestsKeys()
+		m.renamesFirst = r.form == renameFirst
 	}
 	source := map[bool]string{false: "team", true: r.copy}[r.form == renameFirst]
 	m.steps = strings.Split(strings.NewReplacer("COPY", r.copy, "TABLE", "("+columns+above+")",
@@ -121,7 +115,6 @@ func (m *migration) vary(rng *rand.Rand, form, player string) {
 		m.steps = append(m.steps, "create table new_player"+player, "insert into new_player select * from player",
 			"drop table player", "alter table new_player rename to player")
 	case 2:
-		m.refills = true
 		m.steps = slices.Concat([]string{"create table p as select * from player"}, m.steps,
 			[]string{"insert into player select * from p where 1 on conflict do update set team = excluded.team"})
 	case 3:
@@ -140,6 +133,17 @@ func (m *migration) vary(rng *rand.Rand, form, player string) {
 			m.steps = slices.Insert(m.steps, rng.IntN(len(m.steps)+1), step)
 		}
 	}
+	if !m.isScript && rng.IntN(2) == 0 {
+		m.steps = slices.Insert(m.steps, rng.IntN(len(m.steps)+1), failingSteps[rng.IntN(len(failingSteps))])
+	}
+}
+
+// failingSteps fail after their first change, where SQLite does not expect it. A migration ignores their errors.
+var failingSteps = []string{
+	"insert into stock values (3, 30), (4, 'many')",
+	"update stock set n = iif(id = 1, 11, 'many')",
+	"replace into stock values (1, 'many')",
+	"insert into stock select 2 + id, (select sum(n << 58) from stock where id <= s.id) from stock as s",
 }
 
 func (m migration) requestsKeys() bool { return slices.Equal(m.pragmas, []string{"on"}) }
@@ -170,26 +174,37 @@ func migratedState(t *testing.T, conn *sqlite.Conn) (s migrated) {
 		query := "select json_array(" + strings.Join(columns, ",") + ") from " + table + " order by 1"
 		s.rows += fmt.Sprintln(table, textsOf(t, conn, query))
 	}
+	s.rows += fmt.Sprint(textsOf(t, conn, "pragma integrity_check"))
 	s.orphans = len(textsOf(t, conn, "pragma foreign_key_check"))
 	return s
 }
 
-// onFile returns the state of plain SQLite after the migration, or the zero value if it fails.
-func (m migration) onFile(t *testing.T, keys string) (s migrated) {
+// onFile returns the state of plain SQLite with its defaults after the migration. Each statement runs in a savepoint,
+// so that one which fails changes nothing.
+func (m migration) onFile(t *testing.T) migrated {
 	conn, err := sqlite.Open(":memory:", sqlite.Options{Create: true})
-	if err != nil {
-		t.Fatal(err)
+	noError(t, err)
+	noError(t, conn.Exec(m.earlier+"; begin"))
+	for _, step := range m.steps {
+		if strings.HasSuffix(step, "savepoint s") || step == "rollback to s" {
+			noError(t, conn.Exec(step))
+			continue
+		}
+		noError(t, conn.Exec("savepoint step"))
+		if err := conn.Exec(step); (err != nil) != slices.Contains(failingSteps, step) {
+			t.Fatalf("on a file, %q returns %v", step, err)
+		} else if err != nil {
+			noError(t, conn.Exec("rollback to step"))
+		}
+		noError(t, conn.Exec("release step"))
 	}
-	if conn.Exec(m.earlier+"; pragma foreign_keys="+keys+"; begin;"+strings.Join(m.steps, ";")+"; commit") == nil {
-		s = migratedState(t, conn)
-	}
-	if err := conn.Close(); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, conn.Exec("commit"))
+	s := migratedState(t, conn)
+	noError(t, conn.Close())
 	return s
 }
 
-// run executes the migration as a tool does, which rolls back at the first error.
+// run executes the migration as a tool does, which rolls back at the first unexpected error.
 func (m migration) run(l *log, e *Engine) error {
 	defer func() { l.session = nil }()
 	for _, value := range m.pragmas {
@@ -200,8 +215,10 @@ func (m migration) run(l *log, e *Engine) error {
 	}
 	x := l.begin(e)
 	defer x.Kill(model.ErrTransactionOver)
-	if _, err := x.try(strings.Join(m.steps, ";")); err != nil {
-		return err
+	for _, step := range m.steps {
+		if _, err := x.try(step); err != nil && !slices.Contains(failingSteps, step) {
+			return err
+		}
 	}
 	steps, err := x.Finish(l.t.Context())
 	if err != nil {
@@ -211,82 +228,49 @@ func (m migration) run(l *log, e *Engine) error {
 	return l.apply(e)[0].Err
 }
 
-// Each migration leaves the rows that it leaves in a file with SQLite's defaults, or fails whole.
+// Each migration leaves the rows that it leaves in a file with SQLite's defaults. Only if that file gets new orphans,
+// and foreign keys are on, it fails instead and leaves nothing.
 func TestMigrations(t *testing.T) {
 	t.Parallel()
 	e, l := withTable(t, Config{})
-	failures, count := 0, sized(60, *migrationCount)
-	for seed := *firstMigration; seed < *firstMigration+count; seed++ {
-		m, drops := generateMigration(seed), "pragma foreign_keys=off;"
-		for _, table := range textsOf(t, writerOf(e).Conn, migratedTables) {
-			drops += "drop table " + table + ";"
-		}
-		l.must(e, drops+m.earlier)
-		before := migratedState(t, writerOf(e).Conn)
-		err := m.run(l, e)
-		got, want, withKeys := migratedState(t, writerOf(e).Conn), m.onFile(t, "off"), m.onFile(t, "on")
-		isHarmless := want.orphans <= before.orphans
-		var fault string
-		switch _, code := model.Codes(err); {
-		case err == nil && got != want && !(m.refills && got == withKeys):
-			fault = "has other rows than a file"
-		case err == nil && m.hasKeys() && got.orphans > before.orphans && got != withKeys:
-			fault = "has committed orphans"
-		case err == nil:
-		case got != before:
-			fault = "has failed in part"
-		case code != model.CodeForeignKey && withKeys.rows != "", !m.hasKeys(),
-			isHarmless && (m.isSupported || withKeys == want):
-			fault = "has failed without need"
-		default:
-			failures++
-		}
-		if fault != "" {
-			t.Errorf("seed %d %s (%v):\n%+q\ngot  %v\nwant %v", seed, fault, err,
-				slices.Concat([]string{m.earlier}, m.pragmas, m.steps), got, want)
-		}
-	}
-	t.Logf("%d of %d migrations have failed whole", failures, count)
-}
-
-func TestCascadeIsLogged(t *testing.T) {
-	t.Parallel()
-	for request, isLogged := range map[string]bool{
-		"drop table p": true, "pragma foreign_keys=on; drop table p": false, "drop table p; select wrong": false,
-	} {
-		var logged bytes.Buffer
-		options := &slog.HandlerOptions{Level: slog.LevelWarn}
-		e, l := withTable(t, Config{Logger: slog.New(slog.NewTextHandler(&logged, options))})
-		l.must(e, `create table p(id primary key); create table c(k primary key, p references p on delete cascade);
-			create table g(c references c on delete set null); insert into p values (1);
-			insert into c values (1, 1), (2, 1), (3, null); insert into g values (1), (3)`)
-		l.run(e, request)
-		if strings.Contains(logged.String(), "table=p rows=3") != isLogged {
-			t.Errorf("%s logs %q", request, &logged)
-		}
+	first := *workloadSeed
+	for seed := first; seed < first+sized(60, *migrationCount); seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			l.t = t
+			generateMigration(seed).check(t, l, e)
+		})
 	}
 }
 
-// The guard lets a reload commit, although it could be a rebuild that loses rows.
-func TestCascadeOfTransactionIsLogged(t *testing.T) {
-	t.Parallel()
-	const reload = `drop table p; create table p(id primary key); insert into p select sku from feed;
-		insert into c select sku from feed;`
-	for statements, want := range map[string]int{
-		reload: 1, "delete from p;" + reload: 0, "savepoint s;" + reload + "rollback to s; delete from feed": 0,
-	} {
-		var logged bytes.Buffer
-		options := &slog.HandlerOptions{Level: slog.LevelWarn}
-		e, l := withTable(t, Config{Logger: slog.New(slog.NewTextHandler(&logged, options))})
-		l.must(e, `create table p(id primary key); create table c(p references p on delete cascade);
-			insert into p values (1); insert into c values (1), (1); create table feed as select 7 sku`)
-		x := l.begin(e)
-		x.must(statements)
-		x.finish()
-		if err := l.apply(e)[0].Err; err != nil || strings.Count(logged.String(), "table=p rows=2") != want {
-			t.Errorf("%s returns %v, and logs %q", statements, err, &logged)
-		}
+// check runs the migration in place of the tables of an engine.
+func (m migration) check(t *testing.T, l *log, e *Engine) {
+	drops := "pragma foreign_keys=off;"
+	for _, table := range textsOf(t, writerOf(e).Conn, migratedTables) {
+		drops += "drop table " + table + ";"
 	}
+	l.must(e, drops+m.earlier)
+	before := migratedState(t, writerOf(e).Conn)
+	err := m.run(l, e)
+	got, want := migratedState(t, writerOf(e).Conn), m.onFile(t)
+	// In a session that has turned foreign keys on, references follow the table that is moved aside, as in SQLite.
+	mustFail := m.hasKeys() && (want.orphans > before.orphans || (m.renamesFirst && m.requestsKeys()))
+	var fault string
+	switch _, code := model.Codes(err); {
+	case err == nil && got != want:
+		fault = "has other rows than a file"
+	case err == nil && m.hasKeys() && got.orphans > before.orphans:
+		fault = "has committed orphans"
+	case err == nil:
+		return
+	case got != before:
+		fault = "has failed in part"
+	case !mustFail || code != model.CodeForeignKey:
+		fault = "has failed without need"
+	default:
+		return
+	}
+	t.Errorf("the migration %s (%v):\n%+q\ngot  %v\nwant %v", fault, err,
+		slices.Concat([]string{m.earlier}, m.pragmas, m.steps), got, want)
 }
 
 // A refused copy leaves its transaction open, and one without rows succeeds.
@@ -294,6 +278,8 @@ func TestCopiedNamesInTransaction(t *testing.T) {
 	t.Parallel()
 	e, l := withTable(t, Config{})
 	const copying = `insert into u("a", "slug") select "a", "slug" from t returning a`
+	l.changeSetting("sql.quoted_strings", "on")
+	l.apply(e)
 	x := l.begin(e)
 	x.must("create table u(a, slug);" + copying + "; insert into t values (1), (2)")
 	if _, err := x.try(copying); !strings.Contains(fmt.Sprint(err), "no such column") {

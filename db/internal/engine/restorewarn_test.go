@@ -26,7 +26,7 @@ func TestRestoreWarnsOfActions(t *testing.T) {
 func TestRestoreWarnsOfBlobs(t *testing.T) {
 	t.Parallel()
 	for schema, want := range map[string]string{
-		"create table t(a varchar(9), b)":                                  "PRAGMA like_blobs=on",
+		"create table t(a varchar(9), b)":                                  "",
 		"create table t(a, b); create index i on t(b) where A like 'z%'":   "CAST(column AS TEXT)",
 		"create table t(a blob, b text); create index i on t(b like 'a%')": "",
 	} {

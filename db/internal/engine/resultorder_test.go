@@ -1,11 +1,14 @@
 package engine
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
+	"flag"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"testing"
 	"time"
 
@@ -269,40 +272,71 @@ func (r *retrier) send(i int) {
 // two execution versions, and files are restored. Replicas with other batches, restarts and snapshots are equal.
 func TestRetriesAcrossVersions(t *testing.T) {
 	t.Parallel()
+	for seed := *workloadSeed; seed < *workloadSeed+sized(1, *retrySeeds); seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			retryAcrossVersions(t, seed)
+		})
+	}
+}
+
+var retrySeeds = flag.Uint64("retries", 3, "the number of seeds in TestRetriesAcrossVersions without -short")
+
+func retryAcrossVersions(t *testing.T, seed uint64) {
 	const before, after = uint32(model.OrderedResults) - 1, uint32(model.OrderedResults)
-	for seed := *workloadSeed; seed < *workloadSeed+sized[uint64](1, 3); seed++ {
-		e, l := foundedAt(t, before)
-		l.changeSetting(model.SettingDatabaseBytes, "8388608")
-		file := prepare(t, backupFile(t, e))
-		r := &retrier{log: l, random: rand.New(rand.NewPCG(seed, 11)), e: e, newest: make([]*numberedWrite, 1500)}
-		for range 2500 {
-			switch n := r.random.IntN(2000); {
-			case n < 2 || n < 8 && e.Execution() == before:
-				l.switchTo(before + after - e.Execution())
-			case n < 10:
-				l.grow(time.Duration(r.random.Int64N(int64(70 * time.Minute))))
-			case n < 12:
-				l.changeSetting(model.SettingDatabaseBytes, []string{"8388608", "20000000"}[n%2])
-			case n < 13:
-				l.restore(file)
-			case n < 15:
-				l.script("analyze")
-			case n < 800:
-				r.send(r.random.IntN(retrierSessions))
-				continue
-			default:
-				l.time -= int64(900 * time.Millisecond)
-				r.send(retrierSessions + r.random.IntN(len(r.newest)-retrierSessions))
-				continue
-			}
-			l.mustSet(e.set)
-			if counted := plainInt(t, e, countedTotal); counted >= 0 && counted < plainInt(t, e, longTotal) {
-				t.Fatalf("seed %d: the counter is %d, and the total %d", seed, counted, plainInt(t, e, longTotal))
-			}
+	e, l := foundedAt(t, before)
+	l.changeSetting(model.SettingDatabaseBytes, "8388608")
+	file := prepare(t, backupFile(t, e))
+	r := &retrier{log: l, random: rand.New(rand.NewPCG(seed, 11)), e: e, newest: make([]*numberedWrite, 1500)}
+	for range 2500 {
+		switch n := r.random.IntN(2000); {
+		case n < 2, n < 8 && e.Execution() == before:
+			l.switchTo(before + after - e.Execution())
+		case n < 10:
+			l.grow(time.Duration(r.random.Int64N(int64(70 * time.Minute))))
+		case n < 12:
+			l.changeSetting(model.SettingDatabaseBytes, []string{"8388608", "20000000"}[n%2])
+		case n < 13:
+			l.restore(file)
+		case n < 15:
+			l.script("analyze")
+		case n < 800:
+			r.send(r.random.IntN(retrierSessions))
+			continue
+		default:
+			l.time -= int64(900 * time.Millisecond)
+			r.send(retrierSessions + r.random.IntN(len(r.newest)-retrierSessions))
+			continue
 		}
-		if got := answerOf(t, e, "pragma integrity_check"); got != "ok" {
-			t.Errorf("seed %d: %s", seed, got)
+		l.mustSet(e.set)
+		if counted := plainInt(t, e, countedTotal); counted >= 0 && counted < plainInt(t, e, longTotal) {
+			t.Fatalf("the counter is %d, and the total %d", counted, plainInt(t, e, longTotal))
 		}
-		l.mustBeEqual(t)
+	}
+	if got := answerOf(t, e, "pragma integrity_check"); got != "ok" {
+		t.Error(got)
+	}
+	l.mustBeEqual(t)
+}
+
+// Users see the index of the stored results neither in a listing nor in a backup.
+func TestIndexOfResultsIsHidden(t *testing.T) {
+	t.Parallel()
+	e, l := foundedAt(t, model.NewestVersion)
+	l.job(600, "select zeroblob(600)")
+	l.must(e, "analyze")
+	const internal = "select count(*) from sqlite_schema where name glob '_rsqld*'"
+	if plainInt(t, e, internal+" and type = 'index'") != 1 {
+		t.Fatal("the database has no index of its results")
+	}
+	for _, query := range []string{internal, "select count(*) from sqlite_stat1 where tbl <> 't'"} {
+		if got := rowsOf(t, e, query); got != "0" {
+			t.Errorf("%s returns %s", query, got)
+		}
+	}
+	backup, err := os.ReadFile(backupFile(t, e))
+	noError(t, err)
+	if bytes.Contains(backup, []byte("_rsqld")) {
+		t.Error("the backup has an internal name")
 	}
 }

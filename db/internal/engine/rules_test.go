@@ -254,14 +254,17 @@ func TestVersions(t *testing.T) {
 	}
 }
 
-// The change feed contains the rows that SQLite keeps after a failed statement in a transaction, and no others.
+// The change feed contains the rows that OR FAIL keeps in a transaction, and no others.
 func TestFeedHasKeptRows(t *testing.T) {
 	t.Parallel()
 	l, e := newLog(t), openEngine(t, Config{})
 	l.bootstrap(map[string]string{model.SettingKeepChanges: "1h"})
-	l.must(e, "create table kept(a integer) strict; create table undone(a unique)")
+	l.must(e, "create table kept(a unique); create table undone(a integer unique) strict")
 	x := l.begin(e)
-	for _, sql := range []string{"insert into kept values (1), (2), ('x')", "insert into undone values (1), (2), (1)"} {
+	for _, sql := range []string{
+		"insert or fail into kept values (1), (2), (1)", "insert into undone values (1), (2), (1)",
+		"insert into undone values (3), ('x')",
+	} {
 		if _, err := x.try(sql); err == nil {
 			t.Fatalf("%s has succeeded", sql)
 		}

@@ -117,7 +117,7 @@ func TestForeignKeysInTransaction(t *testing.T) {
 				t.Errorf("%t: %q gives %s", on, sql, got)
 			}
 		}
-		x.must("drop table p")
+		x.must("delete from p")
 		left := map[bool]string{true: "0", false: "2"}[on]
 		if got := x.must("select count(*) from c"); got != left {
 			t.Errorf("%t: the transaction sees %s rows", on, got)

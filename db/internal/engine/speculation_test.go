@@ -252,7 +252,7 @@ func TestEqualSpeculation(t *testing.T) {
 			continue
 		}
 		l.expect(late, l.command(&commandpb.Command{Body: &commandpb.Command_Transaction{Transaction: steps}}))
-		if r := l.applyOne(prompt); r.Err != nil {
+		if r := l.applyOne(prompt); r.Err != nil && !refusesRebuild(r, steps) {
 			t.Fatalf("transaction %d was applied with %v (%s):\n%v", i, r.Err, r.SQL, steps)
 		}
 	}

@@ -34,9 +34,9 @@ func TestLikeBlobs(t *testing.T) {
 		}
 		l.must(e, fmt.Sprintf(`create view v%d as select 1; create trigger r%[1]d instead of insert on v%[1]d
 			begin delete from seen; insert into seen %s; end`, i, count("a")))
-		for _, s := range []sqlite.Switches{0, sqlite.LikeBlobs, 0, sqlite.LikeBlobs} {
+		for _, s := range []sqlite.Switches{0, sqlite.NoLikeBlobs, sqlite.LikeBlobs, sqlite.NoLikeBlobs} {
 			want := rowsOf(t, e, count("cast(a as text)"))
-			if s == 0 {
+			if s == sqlite.NoLikeBlobs {
 				want = rowsOf(t, e, count("iif(typeof(a) = 'blob', 'no match', a)"))
 			}
 			l.session = &model.SessionValues{Switches: s}
@@ -66,9 +66,11 @@ func TestLikeBlobsInSchema(t *testing.T) {
 	} {
 		e, l := openEngine(t, Config{}), newLog(t)
 		l.bootstrap(nil)
-		l.must(e, schema+"; create index first on t(u, a); insert into t(a, u) values (x'6162', 1)")
+		// A dump turns foreign keys off, and stores what an earlier release has accepted.
+		l.must(e, "pragma foreign_keys=off;"+schema+
+			"; create index first on t(u, a); insert into t(a, u) values (x'6162', 1)")
 		x := l.begin(e)
-		x.must("pragma like_blobs=on; insert into t(a) values (x'7a')")
+		x.must("insert into t(a) values (x'7a')")
 		for _, sql := range refused {
 			if _, err := x.try(sql); err == nil || !strings.Contains(err.Error(), "CAST(column AS TEXT)") {
 				t.Errorf("%s: %s: %v", schema, sql, err)

@@ -6,22 +6,21 @@ import (
 	"slices"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
 // Guard finds the statements of a session that depend on a lost pragma.
 //
 // Such a statement changes rows or definitions that the pragma would have protected, and nothing in the database tells
-// it from one that is meant to. A table rebuild does show in the database, and the engine keeps its referring rows.
+// it from one that is meant to.
 type Guard struct {
 	Conn           *driver.Conn
 	Losses         *Losses
 	User, Database string
 	// Owns reports whether the session has set a pragma itself, or its client keeps it.
 	Owns func(name string) bool
-	// Ahead reports that the earlier statements of the request are not executed yet. The guard then lets neither the
-	// schema nor the defaults tell whether a pragma is lost or a renaming is harmless.
+	// Ahead reports that the earlier statements of the request are not executed yet. The guard then does not let the
+	// schema tell whether a renaming is harmless.
 	Ahead bool
 	// Continued reports that the client has brought back the values of an earlier request. It keeps its sessions, so
 	// the PRAGMA foreign_keys of another one is not meant for this one.
@@ -33,9 +32,8 @@ type Effect int
 
 // The effects of statements.
 const (
-	// DropActs is a DROP TABLE that executes actions of foreign keys, and WriteActs another statement that does.
-	DropActs Effect = iota + 1
-	WriteActs
+	// WriteActs is a statement that executes actions of foreign keys.
+	WriteActs Effect = iota + 1
 	// RenameRewrites is a RENAME TO that changes the definitions of other objects.
 	RenameRewrites
 )
@@ -43,7 +41,7 @@ const (
 // Hazard is the reason to refuse a statement. Each API has its own words for it. The zero value is none.
 type Hazard struct {
 	Effect Effect
-	// Table is the table that is dropped or renamed.
+	// Table is the table that is renamed.
 	Table string
 	// Kind and Name identify the object that would change. With Guard.Ahead, a renaming has none.
 	Kind, Name string
@@ -72,10 +70,11 @@ func (g Guard) HasLoss() bool {
 // Check returns the hazard of one statement, which it does not execute.
 func (g Guard) Check(ctx context.Context, statement string, args []any) (Hazard, error) {
 	switch h := sqltext.ParseHead(statement); {
-	case h.Verb.Is("drop") && h.Object.Is("table"):
-		return g.checkDrop(ctx, h.Name)
 	case h.HasNewName:
-		return g.checkRename(ctx, h.Name, h.NewName)
+		return g.checkRename(ctx, h.Name)
+	case h.Verb.Is("drop"): // a migration that runs with another default ends the loss
+		_, err := g.lacksKeysOff(ctx)
+		return Hazard{}, err
 	}
 	children, err := g.ActedOn(ctx, statement, args)
 	if err != nil {
@@ -99,8 +98,8 @@ func (g Guard) Check(ctx context.Context, statement string, args []any) (Hazard,
 // its client has kept the pragma after all, or the default has changed. A tool sends no further pragma then, and the
 // loss must not return with the former default.
 func (g Guard) lacksKeysOff(ctx context.Context) (bool, error) {
-	if _, isLost := g.lost(ForeignKeys); !isLost || g.Ahead {
-		return isLost, nil
+	if _, isLost := g.lost(ForeignKeys); !isLost {
+		return false, nil
 	}
 	values, err := PragmaValues(ctx, g.Conn, driver.LevelLinearizable)
 	if err == nil && values[ForeignKeys] == ProtectiveValues[ForeignKeys] {
@@ -110,28 +109,8 @@ func (g Guard) lacksKeysOff(ctx context.Context) (bool, error) {
 	return !g.Continued, err
 }
 
-// checkDrop checks whether a DROP TABLE would change rows that the lost PRAGMA foreign_keys would keep.
-func (g Guard) checkDrop(ctx context.Context, table string) (Hazard, error) {
-	if isLost, err := g.lacksKeysOff(ctx); err != nil || !isLost {
-		return Hazard{}, err
-	}
-	const references = `SELECT t.name, k."from"
-		FROM builtin.pragma_table_list AS t, builtin.pragma_foreign_key_list(t.name) AS k
-		WHERE t.type = 'table' AND k."table" = ?1 COLLATE NOCASE AND t.name <> ?1 COLLATE NOCASE
-			AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT') AND (SELECT * FROM builtin.pragma_foreign_keys)`
-	child, err := firstReferring(ctx, g.Conn, references, table)
-	if err != nil || child == "" {
-		return Hazard{}, err
-	}
-	actedOn, err := g.explainActions(ctx, "DROP TABLE main."+sqltext.QuoteName(table), nil)
-	if isRebuild := len(actedOn) == 0; err != nil || isRebuild {
-		return Hazard{}, err
-	}
-	return Hazard{Effect: DropActs, Table: table, Kind: "table", Name: child}, nil
-}
-
 // checkRename checks whether a renaming would change a definition that the lost PRAGMA legacy_alter_table would keep.
-func (g Guard) checkRename(ctx context.Context, table, to string) (Hazard, error) {
+func (g Guard) checkRename(ctx context.Context, table string) (Hazard, error) {
 	if _, isLost := g.lost(LegacyAlterTable); !isLost {
 		return Hazard{}, nil
 	}
@@ -148,16 +127,13 @@ func (g Guard) checkRename(ctx context.Context, table, to string) (Hazard, error
 	if err != nil {
 		return Hazard{}, err
 	}
-	_, lostKeys := g.lost(ForeignKeys)
-	keepsReferences := lostKeys || values[ForeignKeys] == ProtectiveValues[ForeignKeys] ||
-		model.MovesAside(sqltext.FoldName(table), sqltext.FoldName(to))
 	for _, o := range objects {
 		kind, name, owner, definition, refers := o[0], o[1], o[2], o[3], o[4] == "1"
 		uses := countName(definition, table)
 		if sqltext.FoldName(owner) == sqltext.FoldName(table) {
 			uses-- // a trigger always follows its table
 		}
-		if (kind == "view" || kind == "trigger") && uses > 0 || refers && keepsReferences {
+		if refers || ((kind == "view" || kind == "trigger") && uses > 0) {
 			return Hazard{Effect: RenameRewrites, Table: table, Kind: kind, Name: name}, nil
 		}
 	}

@@ -56,25 +56,6 @@ type Result struct {
 	first [1]StatementResult
 	// session is the memory of Session.
 	session SessionValues
-	// cascades is for the log of the node, and is not stored.
-	cascades []Cascade
-}
-
-// Cascade is a DROP TABLE that has deleted or changed referring rows in a session that has not asked for foreign keys.
-type Cascade struct {
-	Table string
-	Rows  int64
-}
-
-// AddCascade records a cascade of an entry.
-func AddCascade(r *Result, c Cascade) { r.cascades = append(r.cascades, c) }
-
-// Cascades returns the cascades of an entry that has succeeded.
-func Cascades(r *Result) []Cascade {
-	if r == nil || r.Err != nil {
-		return nil
-	}
-	return r.cascades
 }
 
 // AddStatement appends the result of a statement.

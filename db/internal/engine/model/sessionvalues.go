@@ -34,7 +34,7 @@ func KnownSwitches(version uint32) sqlite.Switches {
 		known |= sqlite.NoLikeBlobs
 	}
 	if StrictQuotes.In(version) {
-		known |= sqlite.QuotedStrings
+		known |= sqlite.QuotedStrings | sqlite.StrictQuotes
 	}
 	return known
 }

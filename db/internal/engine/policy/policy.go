@@ -45,8 +45,12 @@ type Analysis struct {
 	alteredTable, alteredIn string
 	// droppedTable is the name of the table of the main database that the statement drops, unless it is virtual.
 	droppedTable string
+	// dropped is also set for a temporary or a virtual table.
+	dropped droppedObject
 	// Rebuilt is the folded name of the dropped or renamed table if the statement must run without foreign keys.
 	Rebuilt string
+	// NeedsCensus reports that the orphans of such a drop do not refer to a stored table with the name Rebuilt.
+	NeedsCensus bool
 	// DefersDrop reports that a DROP TABLE must run with deferred keys, and that SQLite miscounts its violations.
 	DefersDrop bool
 	// Renamed is set if the statement renames a table of the main database.
@@ -205,6 +209,9 @@ func (f *Analysis) record(a sqlite.Action) {
 		sqlite.OpDropTempIndex, sqlite.OpDropTempTable, sqlite.OpDropTempTrigger, sqlite.OpDropTempView:
 		if a.Op == sqlite.OpDropTable {
 			f.droppedTable = a.Arg1
+		}
+		if a.Op == sqlite.OpDropTable || a.Op == sqlite.OpDropTempTable || a.Op == sqlite.OpDropVTable {
+			f.dropped = droppedObject{sqltext.FoldName(a.Arg1), a.DB, a.Op == sqlite.OpDropVTable}
 		}
 		f.OnlyStatistics = isStatistics(a.Arg1)
 		f.Schema, f.NewStatistics = true, f.NewStatistics || f.OnlyStatistics

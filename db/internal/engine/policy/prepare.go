@@ -103,16 +103,25 @@ func (p *Preparer) prepare(text string) (stmt *sqlite.Stmt, rest string, err err
 		}
 	}
 	stmt, rest, err = p.prepareFirst(text)
-	if p.Analysis.droppedTable != "" && p.Conn.ForeignKeys() && model.PlainDrops.In(current.Version) {
+	isPlainDrop, failed := p.dropsPlainly()
+	switch {
+	case failed != nil:
+		if stmt != nil {
+			_ = stmt.Finalize() // it has not run
+		}
+		return nil, "", failed
+	case isPlainDrop:
 		return p.preparePlainDrop(stmt, text)
-	}
-	if err == nil && p.Analysis.droppedTable != "" {
+	case err == nil && p.Analysis.droppedTable != "":
 		stmt, err = p.keepReferences(stmt)
-	} else if p.Analysis.droppedTable != "" {
+	case p.Analysis.droppedTable != "":
 		err = p.explainDrop(text, err)
 	}
 	if err == nil && p.Analysis.IsAlter {
-		p.noteRenaming(text)
+		err = p.noteRenaming(text)
+		if err != nil {
+			_ = stmt.Finalize() // it has not run
+		}
 	}
 	if err == nil {
 		stmt, err = p.substitute(stmt, text[:len(text)-len(rest)])
@@ -136,19 +145,6 @@ func (p *Preparer) prepare(text string) (stmt *sqlite.Stmt, rest string, err err
 		return nil, "", err
 	}
 	return nil, "", p.Settings().Named(err)
-}
-
-// preparePlainDrop replaces a DROP TABLE by one without foreign keys, whose actions would change other tables. The
-// writer checks at the end of the transaction that no row has lost its parent. withKeys is nil if it did not compile.
-func (p *Preparer) preparePlainDrop(withKeys *sqlite.Stmt, text string) (stmt *sqlite.Stmt, rest string, err error) {
-	if withKeys != nil {
-		_ = withKeys.Finalize() // it has not run
-	}
-	p.Conn.SetForeignKeys(false)
-	defer p.Conn.SetForeignKeys(true)
-	stmt, rest, err = p.prepare(text)
-	p.Analysis.Rebuilt = p.Analysis.DroppedTable()
-	return stmt, rest, err
 }
 
 // isParameterZero reports whether err rejects the parameter ?0. This error is not caused by a limit.

@@ -10,13 +10,16 @@ import (
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
-// SQLite takes a name in double quotes for a text if no column has it. A migration that copies "title" from a table
-// without this column would replace every title by that word.
+// A session with quoted strings takes a name in double quotes for a text if no column has it. A migration that copies
+// "title" from a table without this column would replace every title by that word.
 
 // checkCopiedNames returns an error if a valid INSERT ... SELECT would store the name of a column in this column. It
 // lets SQLite resolve the names, by compiling the statement with backquotes around those in question.
 func (p *Preparer) checkCopiedNames(statement string) error {
 	if p.role != RoleWriter || !model.CopiedColumns.In(p.Analysis.version) || !strings.Contains(statement, `"`) {
+		return nil
+	}
+	if model.StrictQuotes.In(p.Analysis.version) && !p.Conn.QuotedStrings() {
 		return nil
 	}
 	in := parseInsertSelect(statement)

@@ -11,14 +11,9 @@ import (
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
-// Migration tools rebuild a table: they copy it, drop it, and give its name to the copy. They expect foreign keys to be
-// off. Otherwise the DROP TABLE executes the ON DELETE actions of all referring rows, although their parents live on.
-// Each statement may come from another session, so only the database can show a rebuild: the table has a copy.
-//
-// Such a DROP TABLE runs without foreign keys, unless the session has asked for them. The writer checks the outcome at
-// the end of the transaction.
-//
-// With the rule PlainDrops every DROP TABLE runs so, and only earlier entries need the guesses of this file.
+// Only entries of the execution versions 5 to 10 need this file, with tablecopy.go, likeness.go and affixes.go. These
+// versions guess whether a DROP TABLE belongs to a rebuild, by whether the table has a copy. If so, it runs without
+// foreign keys, unless the session has asked for them. drop.go has the present rule.
 
 // keepReferences replaces a prepared DROP TABLE by one without foreign keys if it belongs to a rebuild. EXPLAIN shows
 // this too.
@@ -72,31 +67,6 @@ func (p *Preparer) explainDrop(text string, err error) error {
 	return &explained
 }
 
-// Renaming contains the folded names of a table before and after ALTER TABLE.
-type Renaming struct{ From, To string }
-
-// noteRenaming follows the compilation of an ALTER TABLE. An older form of rebuild begins by moving the table aside,
-// under PRAGMA legacy_alter_table. Only without foreign keys do the references stay with its name.
-func (p *Preparer) noteRenaming(text string) {
-	f, s := &p.Analysis, sqltext.NewScanner(sqltext.Skip(text))
-	if !model.CheckedRebuilds.In(f.version) || f.alteredIn != "main" || !s.Take("alter") || !s.Take("table") {
-		return
-	}
-	_, from := qualifiedName(&s)
-	if !s.Take("rename") || !s.Take("to") {
-		return
-	}
-	_, to := qualifiedName(&s)
-	f.Renamed = Renaming{from, to}
-	if !model.PlainDrops.In(f.version) && p.Conn.LegacyAlterTable() && p.HasKeysByDefault() &&
-		model.MovesAside(from, to) {
-		f.Rebuilt = from
-	}
-}
-
-// DroppedTable returns the folded name of the stored table of the main database that the statement drops, or "".
-func (f *Analysis) DroppedTable() string { return sqltext.FoldName(f.droppedTable) }
-
 // Lookalike returns the folded name of a table that resembles the one of a prepared DROP TABLE by its name or its rows,
 // or "".
 func (p *Preparer) Lookalike() (string, error) {
@@ -147,11 +117,6 @@ func (p *Preparer) CheckRebuild(stmt *sqlite.Stmt) error {
 			"database (to repeat a rebuild, first drop its new table); if the rows should change, first run "+
 			"DELETE FROM %s, or PRAGMA foreign_keys=on in the same session",
 		copied, child, model.ForeignKeysSetting("default"), sqltext.QuoteName(name)))
-}
-
-// HasKeysByDefault reports whether foreign keys are on although the session has not asked for them.
-func (p *Preparer) HasKeysByDefault() bool {
-	return p.Conn.ForeignKeys() && p.Conn.Switches()&sqlite.RequestedKeys == 0
 }
 
 // storedTable is a table that is not virtual.

@@ -12,7 +12,7 @@ var switchPragmas = map[string]struct{ on, off sqlite.Switches }{
 	"recursive_triggers": {sqlite.RecursionOn, sqlite.RecursionOff},
 	"like_blobs":         {sqlite.LikeBlobs, sqlite.NoLikeBlobs},
 	"local_time":         {off: sqlite.NoLocalTime},
-	"quoted_strings":     {on: sqlite.QuotedStrings},
+	"quoted_strings":     {sqlite.QuotedStrings, sqlite.StrictQuotes},
 }
 
 // checkSwitch notes the effect of a PRAGMA for a switch of the session, and reports whether SQLite must ignore it.

@@ -73,8 +73,8 @@ func (d *drop) isCopy(other storedTable, columns []string) (bool, error) {
 	shared := slices.DeleteFunc(slices.Clone(theirs), func(c string) bool { return !slices.Contains(columns, c) })
 	similar := 2*len(shared) > min(len(columns), len(theirs))
 	sameCount := fmt.Sprintf("(SELECT count(*) FROM %s) = (SELECT count(*) FROM %s)", d.table, other)
-	named := model.HasAffixes(other.name, d.table.name, newAffixes) ||
-		model.HasAffixes(d.table.name, other.name, oldAffixes)
+	named := hasAffixes(other.name, d.table.name, newAffixes) ||
+		hasAffixes(d.table.name, other.name, oldAffixes)
 	trustsName := d.isChecked
 	if named && d.isNarrowed && len(shared) == 0 {
 		if trustsName, err = d.maySucceed(other); err != nil {

@@ -18,7 +18,7 @@
 //
 //   - rows that violate a constraint, and rows above sql.max_value_bytes, which cannot be read until that is raised
 //   - ON DELETE actions, which new sessions execute by default, and foreign keys to names that begin with _rsqld
-//   - views and triggers that a cluster cannot execute, and blobs that LIKE or GLOB may be meant to match
+//   - views and triggers that a cluster cannot execute, and blobs that LIKE or GLOB in a definition may be meant to match
 //   - names that are not UTF-8, which no statement can contain
 //   - an external content f_content of an FTS5 table f, which is read-only
 package restorefile

@@ -147,20 +147,6 @@ func (w *Writer) endCascade(c cascade) (err error) {
 	return nil
 }
 
-// reportCascades adds those under default keys to the result of an entry. A later request may put a copy in place, and
-// what passes for a reload may be a rebuild.
-func (w *Writer) reportCascades(r *model.Result) {
-	for _, c := range w.migration.cascades {
-		var rows int64
-		for _, child := range c.children {
-			rows += child.changed()
-		}
-		if c.byDefault {
-			model.AddCascade(r, model.Cascade{Table: c.table, Rows: rows})
-		}
-	}
-}
-
 // isStored reports whether the main database has a table with a folded name that is not virtual.
 func (w *Writer) isStored(table string) (bool, error) {
 	found, err := w.definitionTexts(

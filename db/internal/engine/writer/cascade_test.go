@@ -128,7 +128,7 @@ func TestCascades(t *testing.T) {
 			"insert into c select * from b limit 1", false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			forVersions(t, 6, func(t *testing.T, f *fixture) {
+			forVersionsUpTo(t, 6, lastGuessing, func(t *testing.T, f *fixture) {
 				f.must(schema + test.earlier)
 				file := plainFile(f, asked+schema+test.earlier)
 				err := f.apply(f.request(test.last)).Err
@@ -151,7 +151,7 @@ func TestCascades(t *testing.T) {
 // A table whose own parent is missing is dropped with the actions of its children. Version 6 skips them.
 func TestDropAfterLostParent(t *testing.T) {
 	t.Parallel()
-	forVersions(t, 6, func(t *testing.T, f *fixture) {
+	forVersionsUpTo(t, 6, lastGuessing, func(t *testing.T, f *fixture) {
 		f.must(`pragma foreign_keys=off; create table p(id primary key, g references gone);
 			create table c(p references p on delete cascade);
 			insert into p values (1, 1), (2, 1), (3, 1); insert into c values (1)`)
@@ -164,7 +164,7 @@ func TestDropAfterLostParent(t *testing.T) {
 func TestRenameFirst(t *testing.T) {
 	t.Parallel()
 	for name, succeeds := range map[string]bool{"p_old": true, "p_before": false} {
-		f := newFixture(t, model.NewestVersion)
+		f := newFixture(t, lastGuessing)
 		f.must("create table p(id primary key, n); create table c(p references p)",
 			"insert into p values (1, 1); insert into c values (1)")
 		var err error
@@ -216,7 +216,7 @@ func TestRebuildBesideLargeTable(t *testing.T) {
 // A name with a version is one that a table keeps, so its references follow it.
 func TestRenameToVersion(t *testing.T) {
 	t.Parallel()
-	forVersions(t, 6, func(t *testing.T, f *fixture) {
+	forVersionsUpTo(t, 6, lastGuessing, func(t *testing.T, f *fixture) {
 		f.must("create table p(id primary key); create table c(p references p); insert into p values (1)")
 		f.must("pragma legacy_alter_table=on; alter table p rename to p_v2")
 		f.must("insert into c values (1)")

@@ -19,19 +19,28 @@ type fixture struct {
 	*Writer
 	t    *testing.T
 	path string
+	// version is the execution version.
+	version uint32
 	// doubts counts the doubtful errors that have become results.
 	doubts int
 }
 
 // forVersions runs a test with a fixture for each execution version from first on.
 func forVersions(t *testing.T, first uint32, test func(t *testing.T, f *fixture)) {
-	for version := first; version <= model.NewestVersion; version++ {
+	forVersionsUpTo(t, first, model.NewestVersion, test)
+}
+
+// lastGuessing is the last execution version that guesses whether a DROP TABLE belongs to a rebuild.
+const lastGuessing = uint32(model.PlainDrops) - 1
+
+func forVersionsUpTo(t *testing.T, first, last uint32, test func(t *testing.T, f *fixture)) {
+	for version := first; version <= last; version++ {
 		t.Run(fmt.Sprint("version", version), func(t *testing.T) { test(t, newFixture(t, version)) })
 	}
 }
 
 func newFixture(t *testing.T, version uint32) *fixture {
-	f := &fixture{t: t, path: filepath.Join(t.TempDir(), "main.sqlite")}
+	f := &fixture{t: t, path: filepath.Join(t.TempDir(), "main.sqlite"), version: version}
 	f.open(true)
 	t.Cleanup(func() { f.check(f.Close()) })
 	f.check(f.apply(&commandpb.Command{Body: &commandpb.Command_Bootstrap{Bootstrap: &commandpb.Bootstrap{
@@ -51,9 +60,13 @@ func (f *fixture) check(err error) {
 	}
 }
 
+func optionsOf(version uint32, clock *sqlite.Clock) sqlite.Options {
+	return model.Options(model.Version{Number: version, Library: sqlite.Newest}, sqlite.WriterOptions(clock))
+}
+
 func (f *fixture) open(isNew bool) {
 	f.t.Helper()
-	options := sqlite.WriterOptions(sqlite.NewClock())
+	options := optionsOf(f.version, sqlite.NewClock())
 	options.Create = isNew
 	w, err := Open(f.path, options, Config{
 		Clock:        options.Clock,

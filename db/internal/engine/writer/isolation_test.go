@@ -29,6 +29,7 @@ func rehearse(t *testing.T, version uint32, schema string) rehearsal {
 	config := Config{Clock: clock, Inherit: func(s *system.State) {
 		s.Execution.Version, s.Limits.Version, s.Limits.MaxSteps = version, version, 200_000
 		s.Limits.MaxStepsSet = true
+		s.Limits = model.SettingsIn(model.DefaultDatabase, s.Limits, nil, nil)
 	}}
 	options.Create = true
 	w, err := Open(path, options, config)

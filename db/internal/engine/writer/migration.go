@@ -9,15 +9,16 @@ import (
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
-// Package policy can only guess whether a DROP TABLE belongs to a rebuild. The end of the transaction shows the truth,
-// so the writer checks both answers there: a wrong yes has left orphans (orphans.go), and a wrong no has deleted or
-// changed referring rows (cascade.go, successor.go).
+// A table is dropped without foreign keys, so the end of the transaction must check that its children have parents
+// (orphans.go). Up to execution version 10, only a drop that looks like part of a rebuild runs so, and the end also
+// checks that no other drop has turned out to be one. Only those versions need cascade.go, successor.go and lineage.go.
 
 // migration contains what these checks need to know about the current entry or transaction.
 type migration struct {
 	migrationState
 	savepoints []savedMigration
-	// isAlone reports that the entry is a single statement. Later requests complete its rebuild.
+	// isAlone reports that the entry is a single statement. Without the rule PlainDrops, later requests complete its
+	// rebuild.
 	isAlone bool
 }
 
@@ -27,6 +28,8 @@ type migrationState struct {
 	history []string
 	// rebuilt contains the tables that have lost their names without foreign keys.
 	rebuilt []rebuiltTable
+	// vacated contains the folded names that foreign keys have kept when their table was renamed.
+	vacated []string
 	// census replaces SQLite's count of violations, unless it is nil.
 	census *census
 	// postponesCensus reports that one table is rebuilt, and that SQLite's count has been 0 since.
@@ -89,8 +92,11 @@ func (w *Writer) beforeMigrationStep(stmt *sqlite.Stmt) (*cascade, error) {
 	if !w.Conn.ForeignKeys() || stmt.ReadOnly() {
 		return nil, nil
 	}
+	if w.Follows(model.PlainDrops) {
+		return nil, w.takeCensus()
+	}
 	check := w.takeCensus
-	if m.isAlone && !w.Follows(model.PlainDrops) {
+	if m.isAlone {
 		check = w.Preparer.CheckLoneDrop
 	}
 	if err := check(); err != nil {
@@ -108,14 +114,20 @@ func (w *Writer) afterMigrationStep(c *cascade) error {
 	if m.census != nil && f.Renamed != (policy.Renaming{}) {
 		m.census = m.census.after(f.Renamed)
 	}
+	if f.Renamed.From != "" && f.Rebuilt != "" && w.Follows(model.PlainDrops) {
+		m.vacated = append(m.vacated, f.Rebuilt)
+	}
 	if c == nil {
 		return nil
 	}
 	return w.endCascade(*c)
 }
 
-// checkMigration returns an error if a transaction or a script of several statements must fail for its rebuilds.
+// checkMigration returns an error if a transaction or a script must fail for the tables that it has dropped or renamed.
 func (w *Writer) checkMigration() error {
+	if err := w.checkVacated(); err != nil {
+		return err
+	}
 	if err := w.checkCascades(); err != nil {
 		return err
 	}

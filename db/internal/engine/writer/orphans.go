@@ -12,8 +12,8 @@ import (
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
-// An orphan is a row whose foreign key has no parent. SQLite does not count those of a table that a rebuild drops, see
-// policy/rebuild.go, so the writer does. As in SQLite, those from before the transaction do not make it fail.
+// An orphan is a row whose foreign key has no parent. A table is dropped without foreign keys, see policy/drop.go, so
+// the writer counts its orphans instead of SQLite. As in SQLite, those from before the transaction do not make it fail.
 
 // rebuiltTable is the folded name of a table, with the number of its orphans before the rebuild.
 type rebuiltTable struct {
@@ -89,7 +89,7 @@ func (w *Writer) takeCensus() error {
 	if err != nil {
 		return err
 	}
-	if pending == 0 && len(m.rebuilt) == 0 && !f.DefersDrop {
+	if pending == 0 && len(m.rebuilt) == 0 && !f.DefersDrop && !f.NeedsCensus {
 		m.postponesCensus = true
 		return w.noteRebuilt(parent)
 	}
@@ -184,12 +184,35 @@ func (w *Writer) checkOrphans() (err error) {
 	return nil
 }
 
+// checkVacated returns an error if a renaming has left foreign keys with a name that no table has got again. Their
+// table would accept no more rows.
+func (w *Writer) checkVacated() error {
+	for _, name := range w.migration.vacated {
+		isTaken, err := w.isStored(name)
+		if err != nil {
+			return err
+		}
+		child, err := w.Preparer.ChildOf(name)
+		if err != nil {
+			return err
+		}
+		if child != "" && !isTaken {
+			return foreignKeyError(fmt.Sprintf(": under PRAGMA legacy_alter_table, %s still refers to the former name "+
+				"%s, so the transaction was rolled back; create a table with that name in the same transaction, or "+
+				"begin with PRAGMA foreign_keys=on (for the references to follow the table) or off (to keep them)",
+				sqltext.QuoteName(child), sqltext.QuoteName(name)))
+		}
+	}
+	return nil
+}
+
 // orphanError returns the error for the rows of a table whose parent was dropped.
 func (w *Writer) orphanError(child, parent string) error {
 	if w.Follows(model.PlainDrops) {
-		return foreignKeyError(fmt.Sprintf(": rows of %[1]s refer to the dropped table %[2]s, so the transaction was "+
-			"rolled back; drop %[1]s first, run DELETE FROM %[2]s first (for ON DELETE actions), replace %[2]s within "+
-			"one transaction, or begin the session with PRAGMA foreign_keys=off", child, parent))
+		return foreignKeyError(fmt.Sprintf(": rows of %[1]s have lost their parents in the dropped table %[2]s, so the "+
+			"transaction was rolled back; drop %[1]s first, or run DELETE FROM %[2]s first (for ON DELETE actions), or "+
+			"replace %[2]s and its rows within one transaction, or turn foreign keys off (PRAGMA foreign_keys=off before "+
+			"the transaction, or the setting sql.foreign_keys)", child, parent))
 	}
 	return foreignKeyError(fmt.Sprintf(": rows of %s have lost their parents in the dropped table %s, so the "+
 		"transaction was rolled back; give its name to a copy with these parents, delete the referring rows "+

@@ -9,7 +9,15 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
-// A copy fails if SQLite would store the name of a column in it. Otherwise it has SQLite's result.
+// permitQuotedStrings restores the default of the versions before StrictQuotes.
+func (f *fixture) permitQuotedStrings() {
+	if f.Follows(model.StrictQuotes) {
+		f.check(f.set("sql.quoted_strings", "on"))
+	}
+}
+
+// With quoted strings, a copy fails if SQLite would store the name of a column in it. Otherwise it has
+// SQLite's result.
 func TestCopiedNames(t *testing.T) {
 	t.Parallel()
 	const schema = `create table item(id, name); insert into item values(1, 'pen'); create table ids as select 1 id;
@@ -31,6 +39,7 @@ func TestCopiedNames(t *testing.T) {
 	} {
 		t.Run(statement, func(t *testing.T) {
 			forVersions(t, 5, func(t *testing.T, f *fixture) {
+				f.permitQuotedStrings()
 				f.must(schema)
 				file := plainFile(f, schema+statement)
 				wrong, err := model.QueryInt(file, "select count(*) from t where title like 'title'")
@@ -56,6 +65,7 @@ func TestCopiedNames(t *testing.T) {
 func TestQuotedTextsWithoutSource(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, model.NewestVersion)
+	f.permitQuotedStrings()
 	f.must(`create table t(a); insert into t select "a" where not exists (select 1 from t); insert into t values("a")`)
 	f.expect("select count(*) from t where a = 'a'", 2)
 }
@@ -64,6 +74,7 @@ func TestQuotedTextsWithoutSource(t *testing.T) {
 func TestCopiedNamesWithoutRows(t *testing.T) {
 	t.Parallel()
 	forVersions(t, 5, func(t *testing.T, f *fixture) {
+		f.permitQuotedStrings()
 		f.must("create table old(id); create table t(id, slug)")
 		err := f.apply(f.request(`insert into t select "id", "slug" from old`)).Err
 		if (err != nil) != (f.State.Execution.Version == 6) {

@@ -15,7 +15,8 @@ const blog = `create table User(id integer primary key, name, boss references us
 	create table post(id integer primary key, "the ""user" references USER on delete cascade);
 	insert into user values(1, 'a', null), (2, 'b', 1); insert into post values(1, 1), (2, 2);`
 
-// The DROP TABLE of a rebuild keeps the posts or fails, also after a restart. Any other one deletes them, as in SQLite.
+// Up to version 10, the DROP TABLE of a rebuild keeps the posts or fails, also after a restart. Any other one
+// deletes them, as in SQLite.
 func TestRebuildGuard(t *testing.T) {
 	t.Parallel()
 	const drop = "; drop table if exists main.user"
@@ -58,7 +59,7 @@ func TestRebuildGuard(t *testing.T) {
 			insert into admin values(1), (2)`, drop, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			forVersions(t, 4, func(t *testing.T, f *fixture) {
+			forVersionsUpTo(t, 4, lastGuessing, func(t *testing.T, f *fixture) {
 				f.must(blog + test.earlier)
 				f.restart("select 1")
 				err := f.apply(f.request(test.last)).Err
@@ -213,7 +214,7 @@ func TestRequestForKeys(t *testing.T) {
 		"on on": 0, "on off on": 2, "on off off on on": 2, "on on off on": 0, "off on": 0, "off off on": 0,
 	} {
 		t.Run(values, func(t *testing.T) {
-			f := newFixture(t, model.NewestVersion)
+			f := newFixture(t, lastGuessing)
 			f.check(f.set(model.SettingForeignKeys, strings.Fields(values)[0]))
 			f.must(blog + "create table new_user(id primary key); insert into new_user select id from user")
 			var texts []string
@@ -250,7 +251,7 @@ func TestRebuildOfTwoParents(t *testing.T) {
 	const rebuild = `alter table T rename to T_old; create table T(id primary key); insert into T select * from T_old;
 		drop table T_old;`
 	migration := strings.ReplaceAll(rebuild, "T", "a") + strings.ReplaceAll(rebuild, "T", "b")
-	forVersions(t, 7, func(t *testing.T, f *fixture) {
+	forVersionsUpTo(t, 7, lastGuessing, func(t *testing.T, f *fixture) {
 		f.must(`create table a(id primary key); create table b(id primary key);
 			create table link(a references a on delete cascade, b references b on delete cascade)`)
 		got := fmt.Sprint(f.apply(f.request(migration)).Err)

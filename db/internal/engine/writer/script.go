@@ -54,7 +54,6 @@ func (w *Writer) script(s *commandpb.Script, r *model.Result) (err error) {
 			"request or transaction; begin a transaction first, or create an ordinary object")
 	}
 	r.Statement, r.SQL = 0, ""
-	w.reportCascades(r)
 	if len(r.Statements) == 1 && !w.Follows(model.PlainDrops) { // a later request completes its rebuild
 		return nil
 	}

@@ -3,6 +3,7 @@ package writer
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
@@ -72,14 +73,23 @@ func (w *Writer) Step(stmt *sqlite.Stmt, steps func() error) (o StepOutcome, err
 	return o, err
 }
 
-// MayBeTorn reports whether a step that has failed may have changed a row and only some of its indexes. SQLite expects
-// no error between these changes, and so has no journal for them. One occurs if a stored value exceeds a lowered limit,
-// if LIKE in an index would match a blob, or if a virtual table fails in SQL of a user or after a write to its shadow
-// tables. changes is total_changes() before the step.
+// MayBeTorn reports whether a step that has failed may have left a part of its changes. SQLite opens no journal for a
+// write of one row, because it expects no error after the first change. One occurs if a value exceeds the limit, if an
+// expression or a type fails after the old row has gone, or if a virtual table fails in SQL of a user or after a write
+// to its shadow tables. changes is total_changes() before the step.
 func (w *Writer) MayBeTorn(stmt *sqlite.Stmt, err error, changes int64) bool {
-	code, _ := model.Codes(err)
-	inModule := stmt.WritesVirtual() && (stmt.NestsUserSQL() || w.Conn.TotalChanges() != changes)
-	return !stmt.HasJournal() && (code == sqlite.CodeTooBig || sqlite.IsBlobInSchema(err) || inModule)
+	if stmt.HasJournal() || stmt.KeepsChanges() {
+		return false
+	}
+	code, extended := model.Codes(err)
+	writes := stmt.Writes()
+	switch {
+	case writes.Virtual && (stmt.NestsUserSQL() || w.Conn.TotalChanges() != changes):
+		return true
+	case code == sqlite.CodeTooBig:
+		return writes.Deletes || writes.Virtual
+	}
+	return writes.ChecksLater && !slices.Contains(model.ForeseenConstraints, extended)
 }
 
 // Savepoint executes a savepoint statement of a user as a step.
@@ -130,7 +140,6 @@ func (w *Writer) transaction(t *commandpb.Transaction, r *model.Result) error {
 		}
 	}
 	r.Statement = 0
-	w.reportCascades(r)
 	return w.checkMigration()
 }
 

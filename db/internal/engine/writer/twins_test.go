@@ -33,6 +33,8 @@ type twins struct {
 	// neighbours counts the successful entries around the compared ones. executions counts the executions of entries in
 	// the last call of applyAmongOthers.
 	neighbours, executions int
+	// takenBack counts the statements that a leader would take back by a replay.
+	takenBack int
 }
 
 // fedTable is a table that a consumer has built from events.
@@ -115,7 +117,7 @@ type plainTransaction struct {
 func (x *twins) runPlainTransaction(sql string) (tx plainTransaction) {
 	x.plain.SetCounters(sqlite.Counters{})
 	x.check(x.plain.Exec("begin"))
-	_, tx.ofStatement = model.Codes(x.plain.Exec(sql))
+	tx.ofStatement = x.runPlainStatement(sql)
 	step := &commandpb.Step{
 		Kind:     &commandpb.Step_Statement{Statement: &sqlpb.Statement{Sql: sql}},
 		Extended: int32(tx.ofStatement),
@@ -125,6 +127,10 @@ func (x *twins) runPlainTransaction(sql string) (tx plainTransaction) {
 		step.LastInsertId = x.plain.LastInsertRowID()
 	}
 	tx.body = &commandpb.Command_Transaction{Transaction: &commandpb.Transaction{Steps: []*commandpb.Step{step}}}
+	if tx.ofStatement != 0 && x.Follows(model.PlainDrops) && x.isTakenBack(sql) {
+		x.takenBack++
+		step.Kind, step.Extended = &commandpb.Step_Savepoint{Savepoint: "nothing"}, 0
+	}
 	if x.plain.Autocommit() { // the statement has rolled it back
 		tx.ofEnd = tx.ofStatement
 		return tx
@@ -134,6 +140,40 @@ func (x *twins) runPlainTransaction(sql string) (tx plainTransaction) {
 		x.check(x.plain.Exec("rollback"))
 	}
 	return tx
+}
+
+// runPlainStatement returns the code of a statement in a transaction. Since version 11, one that fails changes nothing
+// unless it says OR FAIL, which a savepoint ensures in plain SQLite.
+func (x *twins) runPlainStatement(sql string) (code int) {
+	stmt, _, err := x.plain.Prepare(sql)
+	if err == nil {
+		x.check(x.plain.Exec("savepoint statement"))
+		err = model.Drain(stmt, func() error { return nil })
+		if err != nil && !stmt.KeepsChanges() && !x.plain.Autocommit() && x.Follows(model.PlainDrops) {
+			x.check(x.plain.Exec("rollback to statement"))
+		}
+		x.check(stmt.Finalize())
+	}
+	_, code = model.Codes(err)
+	return code
+}
+
+// isTakenBack reports whether a leader omits a statement from its transaction.
+func (x *twins) isTakenBack(sql string) (isTorn bool) {
+	committed := x.State
+	x.changes.muted = true
+	defer func() { x.changes.muted = false }()
+	x.check(x.Begin())
+	x.check(x.BeginSteps(0, model.SessionValues{ForeignKeys: true}))
+	if stmt, _, err := x.compile(sql); err == nil {
+		changes := x.Conn.TotalChanges()
+		_, err = x.Step(stmt, func() error { return model.Drain(stmt, func() error { return nil }) })
+		_, isFatal := errors.AsType[*FatalError](err)
+		isTorn = err != nil && !isFatal && x.MayBeTorn(stmt, err, changes)
+		x.Preparer.Done(stmt)
+	}
+	x.check(x.RollBack(&committed))
+	return isTorn
 }
 
 // applyAmongOthers applies a command in one batch with two writes, which must take effect once.

@@ -1,0 +1,124 @@
+package policy
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/sqltext"
+)
+
+// With foreign keys on, SQLite's DROP TABLE first deletes all rows, and so executes the ON DELETE actions of other
+// tables. Migration tools drop a table in order to replace it, and expect its children to stay. Under the rule
+// PlainDrops, the statement therefore runs without foreign keys. The writer checks at the end of the transaction that
+// no row has lost its parent.
+
+// droppedObject is the table of a DROP TABLE, of any kind.
+type droppedObject struct {
+	// name is folded.
+	name, schema string
+	isVirtual    bool
+}
+
+// preparePlainDrop replaces a DROP TABLE by one without foreign keys. withKeys is nil if it did not compile.
+func (p *Preparer) preparePlainDrop(withKeys *sqlite.Stmt, text string) (stmt *sqlite.Stmt, rest string, err error) {
+	if withKeys != nil {
+		_ = withKeys.Finalize() // it has not run
+	}
+	p.Conn.SetForeignKeys(false)
+	defer p.Conn.SetForeignKeys(true)
+	stmt, rest, err = p.prepare(text)
+	f := &p.Analysis
+	f.Rebuilt = f.dropped.name
+	f.NeedsCensus = f.droppedTable == ""
+	return stmt, rest, err
+}
+
+// dropsPlainly reports whether the compiled statement is a DROP TABLE that must run without foreign keys. The drop of a
+// temporary or a virtual table does so only if it has children, because its check reads all tables with keys.
+func (p *Preparer) dropsPlainly() (bool, error) {
+	f := &p.Analysis
+	if f.dropped.name == "" || !p.Conn.ForeignKeys() || !model.PlainDrops.In(f.version) {
+		return false, nil
+	}
+	if f.droppedTable != "" {
+		return true, nil
+	}
+	parents := []string{f.dropped.name}
+	if f.dropped.isVirtual {
+		defer model.Suspend(p.Conn).Resume()
+		owners, err := shadowOwners(p.Conn)
+		if err != nil {
+			return false, err
+		}
+		maps.DeleteFunc(owners, func(_, owner string) bool { return sqltext.FoldName(owner) != f.dropped.name })
+		parents = slices.AppendSeq(parents, maps.Keys(owners))
+	}
+	child, err := p.findChild(f.dropped.schema, parents...)
+	return child != "", err
+}
+
+// keepsReferences reports whether a renaming leaves the foreign keys of other tables with the former name. SQLite does
+// so under PRAGMA legacy_alter_table unless the session has turned foreign keys on. An older form of rebuild depends on
+// that: it moves the table aside, and creates its successor.
+func (p *Preparer) keepsReferences(from string) (bool, error) {
+	if !p.Conn.LegacyAlterTable() || !p.HasKeysByDefault() {
+		return false, nil
+	}
+	child, err := p.ChildOf(from)
+	return child != "", err
+}
+
+// ChildOf returns another table of the main database that has a foreign key to a folded name, or "".
+func (p *Preparer) ChildOf(parent string) (string, error) { return p.findChild("main", parent) }
+
+// findChild returns a table with a foreign key to one of some folded names, other than these tables, or "".
+func (p *Preparer) findChild(schema string, names ...string) (child string, err error) {
+	isParent := func(name string) bool { return slices.Contains(names, sqltext.FoldName(name)) }
+	query := "SELECT name, sql FROM " + schema + ".sqlite_schema WHERE type = 'table' AND rootpage ORDER BY rowid"
+	length := p.Conn.Limit(sqlite.LimitLength, model.LargestValue)
+	defer p.Conn.Limit(sqlite.LimitLength, length)
+	err = model.Query(p.Conn, query, func(row *sqlite.Stmt) error {
+		if child == "" && !isParent(row.ColumnText(0)) && slices.ContainsFunc(parents(row.ColumnText(1)), isParent) {
+			child = row.ColumnText(0)
+		}
+		return nil
+	})
+	return child, err
+}
+
+// Renaming contains the folded names of a table before and after ALTER TABLE.
+type Renaming struct{ From, To string }
+
+// noteRenaming follows the compilation of an ALTER TABLE. Only without foreign keys do references stay with a name.
+func (p *Preparer) noteRenaming(text string) (err error) {
+	f, s := &p.Analysis, sqltext.NewScanner(sqltext.Skip(text))
+	if !model.CheckedRebuilds.In(f.version) || f.alteredIn != "main" || !s.Take("alter") || !s.Take("table") {
+		return nil
+	}
+	_, from := qualifiedName(&s)
+	if !s.Take("rename") || !s.Take("to") {
+		return nil
+	}
+	_, to := qualifiedName(&s)
+	f.Renamed = Renaming{from, to}
+	var keeps bool
+	if model.PlainDrops.In(f.version) {
+		keeps, err = p.keepsReferences(from)
+	} else {
+		keeps = p.Conn.LegacyAlterTable() && p.HasKeysByDefault() && movesAside(from, to)
+	}
+	if keeps {
+		f.Rebuilt = from
+	}
+	return err
+}
+
+// DroppedTable returns the folded name of the stored table of the main database that the statement drops, or "".
+func (f *Analysis) DroppedTable() string { return sqltext.FoldName(f.droppedTable) }
+
+// HasKeysByDefault reports whether foreign keys are on although the session has not asked for them.
+func (p *Preparer) HasKeysByDefault() bool {
+	return p.Conn.ForeignKeys() && p.Conn.Switches()&sqlite.RequestedKeys == 0
+}
