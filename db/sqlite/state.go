@@ -95,6 +95,20 @@ func (c *Conn) DeferredFKs() (int, error) {
 	return int(*c.lib.NDeferredCons.of(c.db) + *c.lib.NDeferredImmCons.of(c.db)), nil
 }
 
+// Violations contains the counters whose sum DeferredFKs returns.
+type Violations struct{ deferred, immediate int64 }
+
+// Violations returns the argument for RestoreViolations. The connection must be open.
+func (c *Conn) Violations() Violations {
+	return Violations{*c.lib.NDeferredCons.of(c.db), *c.lib.NDeferredImmCons.of(c.db)}
+}
+
+// RestoreViolations sets the counters as they were before a statement that has failed. SQLite does so only for one with
+// a journal. Otherwise a row that was never stored can make COMMIT fail.
+func (c *Conn) RestoreViolations(v Violations) {
+	*c.lib.NDeferredCons.of(c.db), *c.lib.NDeferredImmCons.of(c.db) = v.deferred, v.immediate
+}
+
 // ClearDeferredFKs resets the counters of foreign key violations. Their sum, which DeferredFKs returns, can be 0
 // although the counters are not 0, and later statements must not depend on them.
 func (c *Conn) ClearDeferredFKs() {

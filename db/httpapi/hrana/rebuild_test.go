@@ -134,7 +134,7 @@ func TestLostPragmas(t *testing.T) {
 		"rename of another table":  {[]string{view, keysOff, legacyOn}, "alter table other rename to old", ""},
 		"rename of a column":       {[]string{view, legacyOn}, "alter table user rename name to title", ""},
 		"rename after its end":     {[]string{view, legacyOn, legacyOff}, rename, ""},
-		"rename with the pragma":   {[]string{view, "drop table post", legacyOn}, legacyOn + ";" + rename, ""},
+		"rename with the pragma":   {[]string{"create view v as select * from other", legacyOn}, legacyOn + "; alter table other rename to old", ""},
 	} {
 		chosen := slices.Sorted(maps.Keys(forms))
 		if testing.Short() { // each case has one form, always the same

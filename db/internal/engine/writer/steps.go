@@ -52,6 +52,7 @@ func (w *Writer) StepContext(unixNano, uuidTime int64, key model.RandomKey, seed
 // Step executes a prepared statement as a step. The error is a *FatalError, or an error of SQLite after which the
 // transaction continues. The latter is a regular outcome.
 func (w *Writer) Step(stmt *sqlite.Stmt, steps func() error) (o StepOutcome, err error) {
+	violations := w.Conn.Violations()
 	o.RowsAffected, err = w.execute(stmt, steps)
 	f := w.Preparer.Analysis
 	switch {
@@ -63,6 +64,9 @@ func (w *Writer) Step(stmt *sqlite.Stmt, steps func() error) (o StepOutcome, err
 		return o, nil
 	case w.Conn.Autocommit(), w.meter.breach != nil, f.Refusal != nil, f.CreatesVirtual, !model.Deterministic(err):
 		return StepOutcome{}, &FatalError{w.refuseUnreadable(err)} // in all versions, because no entry has this step
+	}
+	if w.Follows(model.WholeStatements) && !stmt.KeepsChanges() {
+		w.Conn.RestoreViolations(violations)
 	}
 	if f.Schema {
 		if err := w.forgetSchema(); err != nil {

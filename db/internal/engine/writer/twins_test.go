@@ -127,7 +127,7 @@ func (x *twins) runPlainTransaction(sql string) (tx plainTransaction) {
 		step.LastInsertId = x.plain.LastInsertRowID()
 	}
 	tx.body = &commandpb.Command_Transaction{Transaction: &commandpb.Transaction{Steps: []*commandpb.Step{step}}}
-	if tx.ofStatement != 0 && x.Follows(model.PlainDrops) && x.isTakenBack(sql) {
+	if tx.ofStatement != 0 && x.Follows(model.WholeStatements) && x.isTakenBack(sql) {
 		x.takenBack++
 		step.Kind, step.Extended = &commandpb.Step_Savepoint{Savepoint: "nothing"}, 0
 	}
@@ -149,7 +149,7 @@ func (x *twins) runPlainStatement(sql string) (code int) {
 	if err == nil {
 		x.check(x.plain.Exec("savepoint statement"))
 		err = model.Drain(stmt, func() error { return nil })
-		if err != nil && !stmt.KeepsChanges() && !x.plain.Autocommit() && x.Follows(model.PlainDrops) {
+		if err != nil && !stmt.KeepsChanges() && !x.plain.Autocommit() && x.Follows(model.WholeStatements) {
 			x.check(x.plain.Exec("rollback to statement"))
 		}
 		x.check(stmt.Finalize())
