@@ -200,11 +200,11 @@ cross-build/%:
 cross-vet/%:
 	GOOS=$* $(GO) vet -unsafeptr=false -tags soak,figures,crash,clients,upgrade $(PACKAGES)
 
-# TestDebian upgrades from the package of release 0.9.0, as its own Makefile builds it.
-RELEASED_PACKAGE := bin/rsqld_0.9.0.deb
+# TestDebian upgrades from the package of release 0.10.0, as its own Makefile builds it.
+RELEASED_PACKAGE := bin/rsqld_0.10.0.deb
 $(RELEASED_PACKAGE):
 	@rm -rf $@.source && mkdir -p $@.source
-	@git archive -o $@.source/tar 561f5bf74ae1f069953146995927614c36895d0d && tar -xf $@.source/tar -C $@.source
+	@git archive -o $@.source/tar 6d71680c5fff4ae93389baf1eb020fd8e5c86acf && tar -xf $@.source/tar -C $@.source
 	@$(MAKE) -C $@.source package
 	@mv $@.source/bin/package/*.deb $@ && rm -r $@.source
 

@@ -7,7 +7,7 @@ import (
 )
 
 // Version is the version of this program.
-const Version = "0.10.0"
+const Version = "0.11.0"
 
 // Fingerprint returns the execution fingerprint of this program on this machine. Nodes with different fingerprints cannot be in
 // one cluster, because they could compute different results.

@@ -8,7 +8,7 @@ require (
 	github.com/jmoiron/sqlx v1.4.0
 	github.com/pressly/goose/v3 v3.28.0
 	github.com/rqlite/gorqlite v0.0.0-20261020015727-7224ce2bd419
-	github.com/rsqld/rsqld v0.10.0
+	github.com/rsqld/rsqld v0.11.0
 	github.com/tursodatabase/libsql-client-go v0.0.0-20260528064733-9d5d30a29a60
 	github.com/uptrace/bun v1.3.0
 	github.com/uptrace/bun/dialect/sqlitedialect v1.3.0

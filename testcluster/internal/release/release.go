@@ -68,6 +68,10 @@ var All = []Release{
 		Commit: "561f5bf74ae1f069953146995927614c36895d0d", Version: "0.9.0", Execution: 10,
 		Databases: true, ArchiveKey: true, Outages: true, BackupAll: true, Logins: true, Journals: true,
 	},
+	{
+		Commit: "6d71680c5fff4ae93389baf1eb020fd8e5c86acf", Version: "0.10.0", Execution: 10,
+		Databases: true, ArchiveKey: true, Outages: true, BackupAll: true, Logins: true, Journals: true,
+	},
 }
 
 // Newest returns the last release.

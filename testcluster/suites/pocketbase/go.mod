@@ -17,7 +17,7 @@ require (
 	github.com/mattn/go-isatty v0.0.24 // indirect
 	github.com/planetscale/vtprotobuf v0.6.0 // indirect
 	github.com/pocketbase/dbx v1.12.0 // indirect
-	github.com/rsqld/rsqld v0.10.0 // indirect
+	github.com/rsqld/rsqld v0.11.0 // indirect
 	github.com/spf13/cast v1.10.0 // indirect
 	github.com/stretchr/testify v1.12.1 // indirect
 	golang.org/x/crypto v0.61.0 // indirect
