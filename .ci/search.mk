@@ -18,7 +18,7 @@ race: $(call parts,race-skipped)
 race-skipped:
 	@$(TEST) --pick=skipped $(RACE) $(CONCURRENT)
 
-# Test the promises to earlier releases with their programs (needs the full git history)
+# Test the data of all releases, and the clients and nodes of the newest (needs the full git history)
 verify: $(call parts,verify-source)
 	@$(TEST) $(VERIFY) $(PACKAGES)
 

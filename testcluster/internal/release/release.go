@@ -12,13 +12,13 @@ import (
 	"strings"
 )
 
-// Release is a commit whose promises later commits keep.
+// Release is a commit whose stored data must open in all later ones.
 type Release struct {
 	// Commit is the full hash.
 	Commit string
 	// Version is the number in the changelog. The first release has none of its own.
 	Version string
-	// StoresOnly marks a release of which only the stored data must open. Its API, its clients and its peers need not work.
+	// StoresOnly marks a release of which only the stored data must open. Its nodes need not share a cluster with later ones.
 	StoresOnly bool
 	// Execution is the newest execution version of the release, or 0 if it has none.
 	Execution int

@@ -15,14 +15,12 @@ import (
 
 // TestDriver proves that a program works with a new cluster, with the driver of its release and after it was built again.
 func TestDriver(t *testing.T) {
-	forClients(t, func(t *testing.T, old, current programs) {
+	forPrevious(t, func(t *testing.T, old, current programs) {
 		for name, p := range map[string]programs{"released": old, "rebuilt": current} {
 			t.Run(name, func(t *testing.T) {
 				nodes := startCluster(t, newNode(t, current.rsqld))
 				p.use(t, "client", dsn(nodes...))
-				if old.Databases {
-					p.useDatabases(t, nodes[1])
-				}
+				p.useDatabases(t, nodes[1])
 			})
 		}
 	})
@@ -54,7 +52,7 @@ func (p programs) useDatabases(t *testing.T, n *node) {
 
 // TestKeys proves that the driver knows the keys that data source names of a release can have.
 func TestKeys(t *testing.T) {
-	forClients(t, func(t *testing.T, old, current programs) {
+	forPrevious(t, func(t *testing.T, old, current programs) {
 		keys := func(p programs) []string {
 			refusal := p.use(t, "keys", "rsqld://127.0.0.1/?level=local")
 			_, list, found := strings.Cut(strings.TrimSpace(refusal), "The keys are ")
@@ -74,7 +72,7 @@ func TestKeys(t *testing.T) {
 
 // TestShell proves that scripts can use the rsqld of a release as the client of a new node.
 func TestShell(t *testing.T) {
-	forClients(t, func(t *testing.T, old, current programs) {
+	forPrevious(t, func(t *testing.T, old, current programs) {
 		n := newNode(t, current.rsqld).start(t)
 		n.Program = old.rsqld
 		n.Run(t, "sql", "-c", "CREATE TABLE t(a); INSERT INTO t VALUES (7)")
@@ -85,12 +83,8 @@ func TestShell(t *testing.T) {
 		if got := n.Run(t, "sql", "-c", "SELECT a FROM t"); got != "a\n7\n" {
 			t.Errorf("the table contains %q", got)
 		}
-		if old.Databases {
-			n.administerDatabases(t)
-		}
-		if old.BackupAll {
-			n.administerAll(t)
-		}
+		n.administerDatabases(t)
+		n.administerAll(t)
 	})
 }
 

@@ -54,7 +54,7 @@ func (o option) uses() (uses [][]string) {
 
 // TestCommandLine proves that the commands, flags and environment variables of a release are accepted. No command is executed.
 func TestCommandLine(t *testing.T) {
-	forClients(t, func(t *testing.T, old, current programs) {
+	forPrevious(t, func(t *testing.T, old, current programs) {
 		help, err := release.Run(scratch, old.rsqld, "help")
 		check(t, err)
 		variables, flags := 0, []string{}

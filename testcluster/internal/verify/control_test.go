@@ -3,7 +3,6 @@
 package verify
 
 import (
-	"errors"
 	"io"
 	"testing"
 
@@ -14,7 +13,7 @@ import (
 // TestControl proves that the typed client reads the answers of released nodes, and that they do not take the revocation
 // of one token for that of all.
 func TestControl(t *testing.T) {
-	forReleases(t, withClients, func(t *testing.T, old, _ programs) {
+	forPrevious(t, func(t *testing.T, old, _ programs) {
 		n := newNode(t, old.rsqld).start(t)
 		config, err := driver.ParseDSN(dsn(n))
 		check(t, err)
@@ -31,7 +30,7 @@ func TestControl(t *testing.T) {
 
 		reads := func(_ any, err error) {
 			t.Helper()
-			if err != nil && !errors.Is(err, control.ErrUnknownVerb) {
+			if err != nil {
 				t.Error(err)
 			}
 		}

@@ -102,14 +102,9 @@ func forReleases(t *testing.T, selects func(release.Release) bool, test func(t *
 	}
 }
 
-// forClients runs a test for each release whose clients and peers must work, and with -short only for the newest.
-func forClients(t *testing.T, test func(t *testing.T, old, current programs)) {
-	selects := withClients
-	if testing.Short() {
-		t.Log("-short omits the releases before", release.Newest())
-		selects = func(r release.Release) bool { return r == release.Newest() }
-	}
-	forReleases(t, selects, test)
+// forPrevious runs a test for the previous release, whose clients and peers must work with the checkout.
+func forPrevious(t *testing.T, test func(t *testing.T, old, current programs)) {
+	forReleases(t, func(r release.Release) bool { return r == release.Newest() }, test)
 }
 
 // isBuilt reports whether this run uses a release. So that the gate does not grow with each release, -short builds only
@@ -117,9 +112,6 @@ func forClients(t *testing.T, test func(t *testing.T, old, current programs)) {
 func isBuilt(r release.Release) bool {
 	return !testing.Short() || r == release.Newest() || r == release.BeforeDatabases
 }
-
-// withClients selects the releases whose API, clients and peers must work.
-func withClients(r release.Release) bool { return !r.StoresOnly }
 
 // install builds a tool, given as PACKAGE@VERSION, and returns its path. It copies the program of `go run`, which the
 // Makefile uses. The program of `go install` has another build ID, so staticcheck would not find the results of

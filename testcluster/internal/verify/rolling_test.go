@@ -16,7 +16,7 @@ import (
 // If the release has an older execution version, the cluster switches after the last node. Otherwise no switch prevents
 // a return, so the nodes also go back to the release. -short includes an early release, so that it always has a switch.
 func TestRollingUpgrade(t *testing.T) {
-	forReleases(t, withClients, func(t *testing.T, old, current programs) {
+	forPrevious(t, func(t *testing.T, old, current programs) {
 		first := newNode(t, old.rsqld)
 		if old.ArchiveKey {
 			first.addArchive(t, old)

@@ -35,29 +35,22 @@ var requests = []request{
 	{"POST /db/load", "CREATE TABLE t(a)"}, {"POST /db/execute", `["INSERT INTO t VALUES (1)"]`}, {"GET /db/query?q=SELECT+1"},
 	{"POST /db/query", `["SELECT a FROM t"]`}, {"POST /db/request", `["SELECT a FROM t"]`}, {"GET /db/backup"},
 	{"GET /status"}, {"GET /nodes?ver=2"}, {"GET /leader"},
-}
 
-// databaseRequests are valid for releases with named databases. Only the database shop gets the table of_shop.
-var databaseRequests = []request{
+	// Only the database shop gets the table of_shop.
 	{"GET /health"}, {"GET /v1"}, {"POST /v1/namespaces/blog/create", `{"max_db_size": "1GiB"}`}, {"GET /v1/databases"},
 	{"POST /db/load", "CREATE TABLE of_shop(a); INSERT INTO of_shop VALUES (1)", shop},
 	{"POST /v1/execute", `{"stmt": {"sql": "SELECT a FROM of_shop"}}`, shop},
 	{"POST /v1/execute", `{"stmt": {"sql": "SELECT a FROM of_shop"}}`, boundUser},
 	{"POST /db/query", `["SELECT a FROM of_shop"]`, boundUser}, {"GET /v1/user", "", boundUser},
 	{"GET /v1/changes", "", shop}, {"GET /db/backup", "", shop}, {"DELETE /v1/namespaces/blog"},
-}
 
-// version4Requests are valid for releases with execution version 4.
-var version4Requests = []request{
 	{"POST /v1/session", hranaStatement}, {"POST /v1/namespaces/shop/fork/trial"},
 	{"POST /v1/users/ann", `{"database": "trial", "role": "write", "ttl": "90d", "label": "first"}`},
 	{"POST /v1/users/ann/tokens", `{"role": "read", "ttl": "1d", "label": "second"}`}, {"GET /v1/users"},
 	{"DELETE /v1/users/ann/tokens"}, {"DELETE /v1/users/ann"},
-}
-
-// version5Requests are valid for releases with execution version 5. ID stands for the token of the bound user.
-var version5Requests = []request{
 	{"GET /v1/status"}, {"GET /v1/sessions"}, {"GET /v1/plans"},
+
+	// ID stands for the token of the bound user.
 	{"GET /v1/users/clerk/tokens"}, {"DELETE /v1/users/clerk/tokens/ID"},
 }
 
@@ -69,20 +62,10 @@ const boundUser = "(bound user)"
 
 // TestRoutes proves that each HTTP route of a release answers with the same status and type, and with all members of its JSON.
 func TestRoutes(t *testing.T) {
-	forClients(t, func(t *testing.T, old, current programs) {
-		valid := requests
-		if old.Databases {
-			valid = slices.Concat(requests, databaseRequests)
-		}
-		if old.Execution >= 4 {
-			valid = slices.Concat(valid, version4Requests)
-		}
-		if old.Execution >= 5 {
-			valid = slices.Concat(valid, version5Requests)
-		}
-		checkAllRoutes(t, old, valid)
-		want, got := answers(t, old, old.rsqld, valid), answers(t, old, current.rsqld, valid)
-		for i, r := range valid {
+	forPrevious(t, func(t *testing.T, old, current programs) {
+		checkAllRoutes(t, old)
+		want, got := answers(t, old.rsqld), answers(t, current.rsqld)
+		for i, r := range requests {
 			if !want[i]["200 OK"] {
 				t.Errorf("%q is not valid for the release: %v", r, want[i])
 			}
@@ -99,7 +82,7 @@ func TestRoutes(t *testing.T) {
 var registered = regexp.MustCompile(`"((?:GET|POST|PUT|DELETE) /[^"]*)"`)
 
 // checkAllRoutes checks that there is a request for each route of a release.
-func checkAllRoutes(t *testing.T, old programs, valid []request) {
+func checkAllRoutes(t *testing.T, old programs) {
 	var routes [][]string
 	for _, path := range glob(t, old.source, "db/httpapi/*.go") {
 		if !strings.HasSuffix(path, "_test.go") {
@@ -113,7 +96,7 @@ func checkAllRoutes(t *testing.T, old programs, valid []request) {
 			_, pattern := mux.Handler(r.to(t, "127.0.0.1"))
 			return pattern != ""
 		}
-		if !slices.ContainsFunc(valid, matches) {
+		if !slices.ContainsFunc(requests, matches) {
 			t.Errorf("add a request for %s to this test", route[1])
 		}
 	}
@@ -130,8 +113,8 @@ func (r request) to(t *testing.T, address string) *http.Request {
 	return built
 }
 
-// answers sends the requests of a release to a new node of a program, and returns the properties of each answer.
-func answers(t *testing.T, old programs, rsqld string, valid []request) (all []map[string]bool) {
+// answers sends the requests to a new node of a program, and returns the properties of each answer.
+func answers(t *testing.T, rsqld string) (all []map[string]bool) {
 	n := newNode(t, rsqld).start(t, "--set", "changes.keep=1h")
 	// A node answers sessions a moment before it serves HTTP, and prints its address after both.
 	launch.Await(t, "the server of HTTP", func() error {
@@ -140,12 +123,10 @@ func answers(t *testing.T, old programs, rsqld string, valid []request) (all []m
 		}
 		return nil
 	})
-	operator, clerk := n.Run(t, "user", "add", "operator", "--role", "admin"), ""
-	if old.Databases {
-		n.Run(t, "database", "create", shop)
-		clerk = n.Run(t, "user", "add", "clerk", "--database", shop)
-	}
-	for _, r := range valid {
+	operator := n.Run(t, "user", "add", "operator", "--role", "admin")
+	n.Run(t, "database", "create", shop)
+	clerk := n.Run(t, "user", "add", "clerk", "--database", shop)
+	for _, r := range requests {
 		if path, needsID := strings.CutSuffix(r[0], "ID"); needsID {
 			r[0] = path + tokenID.FindString(n.Run(t, "user", "tokens", "clerk"))
 		}

@@ -72,8 +72,6 @@ func main() {
 		client(db)
 		typed(target)
 		keys(target)
-	case "exec":
-		execInTransaction(db, os.Args[3], os.Args[4:])
 	case "class": // prints the class of the error of a statement
 		_, err := db.Exec(os.Args[3])
 		var failed *driver.Error
@@ -86,19 +84,6 @@ func main() {
 	default:
 		check(mode, errors.New("unknown mode"))
 	}
-}
-
-// execInTransaction executes SQL whose arguments are texts.
-func execInTransaction(db *sql.DB, query string, texts []string) {
-	var args []any
-	for _, text := range texts {
-		args = append(args, text)
-	}
-	tx, err := db.Begin()
-	check("begin", err)
-	_, err = tx.Exec(query, args...)
-	check(query, err)
-	check("commit", tx.Commit())
 }
 
 func check(what string, err error) {
