@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/engine/conflict"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/usage"
@@ -42,6 +43,8 @@ type client struct {
 	// lastRows is the label of the last statement if that has returned rows, and lastEvent is its event.
 	lastRows  txn.Label
 	lastEvent int
+	// lastOnView reports that those rows came from a view.
+	lastOnView bool
 	// displacing is the result of Displacing that the trace has shown.
 	displacing txn.Label
 }
@@ -158,6 +161,7 @@ func (c *client) run(sql string, r request) string {
 		e.rows = l.format(rows.packed, len(result.Columns))
 		c.lastRows = label
 		c.lastEvent = l.events
+		c.lastOnView = txn.IsOnView(c.Transaction)
 	}
 	c.history = append(c.history, e)
 	line := c.describe(e.outcome(result, err))
@@ -233,9 +237,25 @@ func (c *client) rollback(r request) string {
 // another such result, and so might never commit.
 func (c *client) checkProgress() {
 	isUndisturbed := c.lastRows != txn.Label{} && c.lastEvent == c.l.events
-	if isUndisturbed && c.Conflicting() == c.lastRows {
+	if isUndisturbed && c.Conflicting() == c.lastRows && !c.isOvertakenByOwnTrigger() {
 		c.l.report("progress", fmt.Sprintf("the last result of %v was outdated from the start", c.history))
 	}
+}
+
+// isOvertakenByOwnTrigger reports whether the conflict is the needless one that doc.go admits: a view has reserved an id
+// in the table counted, where a trigger of the same transaction has rows that the insert of another writer has moved.
+func (c *client) isOvertakenByOwnTrigger() bool {
+	found, _ := errors.AsType[*conflict.Conflict](c.Err())
+	if !c.lastOnView || found.Subject != `the largest id of the table "counted"` {
+		return false
+	}
+	fires := func(e executed) bool { return e.code == 0 && strings.HasPrefix(e.sql, "insert into fires ") }
+	inserts := func(e executed) bool { return fires(e) || strings.HasPrefix(e.sql, "insert into counted(") }
+	others := slices.Concat(c.l.commits[c.firstCommit:]...)
+	for _, p := range c.l.pending {
+		others = append(others, p.history...)
+	}
+	return slices.ContainsFunc(c.history, fires) && slices.ContainsFunc(others, inserts)
 }
 
 // failure checks that an error has a cause, and returns it for the trace.

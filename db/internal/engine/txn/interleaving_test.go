@@ -24,6 +24,9 @@ var (
 	traces = flag.String("traces", "", "a directory for the traces of TestInterleavings, to compare two commits")
 )
 
+// seedOfOwnTrigger has the needless conflict that client.isOvertakenByOwnTrigger permits.
+const seedOfOwnTrigger = 61960551
+
 // TestInterleavings interleaves transactions, single writes, the applier and faults. The commits must have the results
 // and the rows that plain SQLite has if it executes them one after the other. The leader and its clients check the
 // rest.
@@ -35,10 +38,16 @@ func TestInterleavings(t *testing.T) {
 			count = 81
 		}
 	}
-	for n := *seed; n < *seed+count; n++ {
+	run := func(n uint64) {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { newScheduler(t, n).run(n) })
 		})
+	}
+	for n := *seed; n < *seed+count; n++ {
+		run(n)
+	}
+	if *seeds == 0 {
+		run(seedOfOwnTrigger)
 	}
 }
 
