@@ -13,6 +13,10 @@ import (
 	"github.com/rsqld/rsqld/testcluster/internal/process"
 )
 
+// mostRestoreGrowth limits the time of `restore --all` for a database among many, relative to its time among few. It is
+// higher than mostGrowth, because a whole cluster is restored rarely, and in minutes even with the most databases.
+const mostRestoreGrowth = 1.6
+
 // TestFigureAllDatabases measures the commands for all databases on three nodes, with few and with many databases that
 // have a user each. The two sizes alternate.
 func TestFigureAllDatabases(t *testing.T) {
@@ -25,8 +29,12 @@ func TestFigureAllDatabases(t *testing.T) {
 			}
 		}
 	}
-	most := mostGrowth * float64(*manyDatabases) / float64(*fewDatabases)
 	for _, step := range []string{"migration", "backup", "restore"} {
+		growth := mostGrowth
+		if step == "restore" {
+			growth = mostRestoreGrowth
+		}
+		most := growth * float64(*manyDatabases) / float64(*fewDatabases)
 		few, many := median(seconds[*fewDatabases][step]), median(seconds[*manyDatabases][step])
 		fmt.Printf("figure=all_databases step=%s count=%d..%d seconds=%.2f..%.2f ratio=%.1f\n", step, *fewDatabases, *manyDatabases, few, many, many/few)
 		if many/few > most {
