@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/control"
-	"github.com/rsqld/rsqld/db/driver"
 )
 
 // TestControl proves that the typed client reads the answers of released nodes, and that they do not take the revocation
@@ -15,14 +14,7 @@ import (
 func TestControl(t *testing.T) {
 	forPrevious(t, func(t *testing.T, old, _ programs) {
 		n := newNode(t, old.rsqld).start(t)
-		config, err := driver.ParseDSN(dsn(n))
-		check(t, err)
-		connector, err := driver.NewConnector(config)
-		check(t, err)
-		defer connector.Close()
-		ctx := t.Context()
-		conn, err := connector.Open(ctx)
-		check(t, err)
+		ctx, conn := t.Context(), n.connect(t)
 		defer conn.Close()
 		c := control.New(conn.Control)
 		token, err := c.AddUser(ctx, "ann", control.UserOptions{Label: "new"})

@@ -29,13 +29,18 @@ func (n *node) checkExecution(t *testing.T, old programs) {
 // awaitUpgrade waits until a node uses the newest execution version. Each change of the version interrupts reads.
 func (n *node) awaitUpgrade(t *testing.T) *node {
 	t.Helper()
-	launch.Await(t, "the newest execution version", func() error {
-		if got := n.status(t, "execution"); got != fmt.Sprint(engine.NewestVersion) {
+	n.awaitExecution(t, engine.NewestVersion)
+	return n
+}
+
+func (n *node) awaitExecution(t *testing.T, version int) {
+	t.Helper()
+	launch.Await(t, fmt.Sprint("execution version ", version), func() error {
+		if got := n.status(t, "execution"); got != strconv.Itoa(version) {
 			return fmt.Errorf("the node uses version %s", got)
 		}
 		return nil
 	})
-	return n
 }
 
 // maxResultBytes is the value of a setting that execution version 2 does not have.
@@ -102,7 +107,8 @@ func (n *node) checkVersion4(t *testing.T) {
 	}
 }
 
-// version5Rows selects everything that writeVersion5, writeVersion7, writeVersion8 and writeLong store.
+// version5Rows selects everything that writeVersion5, writeVersion7, writeVersion8, writeVersion10 and writeLong
+// store.
 const version5Rows = `
 SELECT rowid, what, quote(v) FROM switched ORDER BY rowid;`
 
@@ -191,6 +197,27 @@ func (n *node) writeVersion8(t *testing.T) {
 func (n *node) checkVersion8(t *testing.T) {
 	t.Helper()
 	n.expect(t, "SELECT DISTINCT substr(v, 15, 1) FROM switched WHERE what = 'uuid' ORDER BY 1", "4\n7")
+}
+
+// writeVersion10 executes statements that execution version 11 refuses, or executes with another result: a drop that
+// deletes the rows of a child, and a string in double quotes. A later program must get the old results from the log.
+func (n *node) writeVersion10(t *testing.T) {
+	t.Helper()
+	n.Run(t, "sql", "-c", `
+CREATE TABLE dropped(id INTEGER PRIMARY KEY);
+CREATE TABLE cascaded(id REFERENCES dropped ON DELETE CASCADE);
+INSERT INTO dropped VALUES (1);
+INSERT INTO cascaded VALUES (1);
+DROP TABLE dropped;
+INSERT INTO switched SELECT 'children', count(*) FROM cascaded;
+DROP TABLE cascaded;
+INSERT INTO switched VALUES ('quoted', "text")`)
+}
+
+// checkVersion10 checks the results of writeVersion10.
+func (n *node) checkVersion10(t *testing.T) {
+	t.Helper()
+	n.expect(t, "SELECT DISTINCT v FROM switched WHERE what IN ('children', 'quoted') ORDER BY v", "0\ntext")
 }
 
 // checkIncident checks that an incident of the release remains after its cause is gone.

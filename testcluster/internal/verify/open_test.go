@@ -117,6 +117,11 @@ func (s *stores) checkFeatures(t *testing.T, n *node, state string) {
 			n.in(name).checkVersion8(t)
 		}
 	}
+	if s.old.Execution == 10 {
+		for _, name := range s.lasting() {
+			n.in(name).checkVersion10(t)
+		}
+	}
 }
 
 // checkUsers checks that old credentials permit what they did, and nothing more.

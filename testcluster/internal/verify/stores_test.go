@@ -86,6 +86,9 @@ func (s *stores) fill(t *testing.T, n *node, round string) {
 	if s.old.Execution >= 8 {
 		n.writeVersion8(t)
 	}
+	if s.old.Execution == 10 {
+		n.writeVersion10(t)
+	}
 }
 
 func (s *stores) writeStopped(t *testing.T) {
