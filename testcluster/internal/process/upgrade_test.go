@@ -44,7 +44,8 @@ func TestUpgrade(t *testing.T) {
 	}{
 		{"forward, two nodes", newer, []int{0, 1}, nil, 1},
 		{"back before the change", older, []int{1, 0}, nil, 1},
-		{"forward", newer, []int{2, 1, 0}, nil, 10},
+		{"forward", newer, []int{2, 1, 0}, nil, 11},
+		{"back to version 10", newer, nil, []string{"upgrade", "back"}, 10},
 		{"back to version 9", newer, nil, []string{"upgrade", "back"}, 9},
 		{"back to version 8", newer, nil, []string{"upgrade", "back"}, 8},
 		{"back to version 7", newer, nil, []string{"upgrade", "back"}, 7},
