@@ -2,6 +2,9 @@ module github.com/rsqld/rsqld
 
 go 1.26.0
 
+// bin/manual has copies of the examples, which ./... must not take for packages of this module.
+ignore ./bin
+
 require (
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/cockroachdb/datadriven v1.0.3
