@@ -45,14 +45,14 @@ func loadPackage(t *testing.T, dir string) *types.Package {
 		v.module = dir
 	}
 	a := analysis{variant: v, workspace: v.workspace(t)}
-	open := func(path string) (io.ReadCloser, error) {
-		file, err := a.run(nil, "go", "list", "-export", "-f", "{{.Export}}", path)
+	open := func(string) (io.ReadCloser, error) {
+		file, err := a.run(nil, "go", "list", "-export", "-f", "{{.Export}}", filepath.Join(root, dir))
 		if err != nil {
 			return nil, err
 		}
 		return os.Open(strings.TrimSpace(file))
 	}
-	loaded, err := importer.ForCompiler(token.NewFileSet(), "gc", open).Import(module + "/" + dir)
+	loaded, err := importer.ForCompiler(token.NewFileSet(), "gc", open).Import(dir)
 	check(t, err)
 	return loaded
 }
