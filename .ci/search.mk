@@ -18,7 +18,7 @@ race: $(call parts,race-skipped)
 race-skipped:
 	@$(TEST) --pick=skipped $(RACE) $(CONCURRENT)
 
-# Test the promises to earlier releases with their programs (needs the full git history)
+# Test the data of all releases, and the clients and nodes of the newest (needs the full git history)
 verify: $(call parts,verify-source)
 	@$(TEST) $(VERIFY) $(PACKAGES)
 
@@ -200,11 +200,11 @@ cross-build/%:
 cross-vet/%:
 	GOOS=$* $(GO) vet -unsafeptr=false -tags soak,figures,crash,clients,upgrade $(PACKAGES)
 
-# TestDebian upgrades from the package of release 0.9.0, as its own Makefile builds it.
-RELEASED_PACKAGE := bin/rsqld_0.9.0.deb
+# TestDebian upgrades from the package of release 0.10.0, as its own Makefile builds it.
+RELEASED_PACKAGE := bin/rsqld_0.10.0.deb
 $(RELEASED_PACKAGE):
 	@rm -rf $@.source && mkdir -p $@.source
-	@git archive -o $@.source/tar 561f5bf74ae1f069953146995927614c36895d0d && tar -xf $@.source/tar -C $@.source
+	@git archive -o $@.source/tar 6d71680c5fff4ae93389baf1eb020fd8e5c86acf && tar -xf $@.source/tar -C $@.source
 	@$(MAKE) -C $@.source package
 	@mv $@.source/bin/package/*.deb $@ && rm -r $@.source
 

@@ -12,13 +12,13 @@ import (
 	"strings"
 )
 
-// Release is a commit whose promises later commits keep.
+// Release is a commit whose stored data must open in all later ones.
 type Release struct {
 	// Commit is the full hash.
 	Commit string
 	// Version is the number in the changelog. The first release has none of its own.
 	Version string
-	// StoresOnly marks a release of which only the stored data must open. Its API, its clients and its peers need not work.
+	// StoresOnly marks a release of which only the stored data must open. Its nodes need not share a cluster with later ones.
 	StoresOnly bool
 	// Execution is the newest execution version of the release, or 0 if it has none.
 	Execution int
@@ -66,6 +66,10 @@ var All = []Release{
 	},
 	{
 		Commit: "561f5bf74ae1f069953146995927614c36895d0d", Version: "0.9.0", Execution: 10,
+		Databases: true, ArchiveKey: true, Outages: true, BackupAll: true, Logins: true, Journals: true,
+	},
+	{
+		Commit: "6d71680c5fff4ae93389baf1eb020fd8e5c86acf", Version: "0.10.0", Execution: 10,
 		Databases: true, ArchiveKey: true, Outages: true, BackupAll: true, Logins: true, Journals: true,
 	},
 }

@@ -3,27 +3,18 @@
 package verify
 
 import (
-	"errors"
 	"io"
 	"testing"
 
 	"github.com/rsqld/rsqld/db/control"
-	"github.com/rsqld/rsqld/db/driver"
 )
 
 // TestControl proves that the typed client reads the answers of released nodes, and that they do not take the revocation
 // of one token for that of all.
 func TestControl(t *testing.T) {
-	forReleases(t, withClients, func(t *testing.T, old, _ programs) {
+	forPrevious(t, func(t *testing.T, old, _ programs) {
 		n := newNode(t, old.rsqld).start(t)
-		config, err := driver.ParseDSN(dsn(n))
-		check(t, err)
-		connector, err := driver.NewConnector(config)
-		check(t, err)
-		defer connector.Close()
-		ctx := t.Context()
-		conn, err := connector.Open(ctx)
-		check(t, err)
+		ctx, conn := t.Context(), n.connect(t)
 		defer conn.Close()
 		c := control.New(conn.Control)
 		token, err := c.AddUser(ctx, "ann", control.UserOptions{Label: "new"})
@@ -31,7 +22,7 @@ func TestControl(t *testing.T) {
 
 		reads := func(_ any, err error) {
 			t.Helper()
-			if err != nil && !errors.Is(err, control.ErrUnknownVerb) {
+			if err != nil {
 				t.Error(err)
 			}
 		}
