@@ -164,8 +164,19 @@ func textsOf(t *testing.T, conn *sqlite.Conn, query string) []string {
 
 // migrated is the state of a database.
 type migrated struct {
-	rows    string
-	orphans int
+	rows string
+	// orphans counts the rows without a parent, by their table and that of the parent.
+	orphans map[string]int
+}
+
+// hasMoreOrphans reports whether a foreign key has more orphans than in an earlier state.
+func (s migrated) hasMoreOrphans(before migrated) bool {
+	for key, count := range s.orphans {
+		if count > before.orphans[key] {
+			return true
+		}
+	}
+	return false
 }
 
 func migratedState(t *testing.T, conn *sqlite.Conn) (s migrated) {
@@ -175,7 +186,10 @@ func migratedState(t *testing.T, conn *sqlite.Conn) (s migrated) {
 		s.rows += fmt.Sprintln(table, textsOf(t, conn, query))
 	}
 	s.rows += fmt.Sprint(textsOf(t, conn, "pragma integrity_check"))
-	s.orphans = len(textsOf(t, conn, "pragma foreign_key_check"))
+	s.orphans = make(map[string]int)
+	for _, key := range textsOf(t, conn, `select "table" || ' to ' || parent from pragma_foreign_key_check`) {
+		s.orphans[key]++
+	}
 	return s
 }
 
@@ -253,18 +267,18 @@ func (m migration) check(t *testing.T, l *log, e *Engine) {
 	err := m.run(l, e)
 	got, want := migratedState(t, writerOf(e).Conn), m.onFile(t)
 	// In a session that has turned foreign keys on, references follow the table that is moved aside, as in SQLite.
-	mustFail := m.hasKeys() && (want.orphans > before.orphans || (m.renamesFirst && m.requestsKeys()))
+	mustFail := m.hasKeys() && (want.hasMoreOrphans(before) || (m.renamesFirst && m.requestsKeys()))
 	var fault string
 	switch _, code := model.Codes(err); {
-	case err == nil && got != want:
+	case err == nil && got.rows != want.rows:
 		fault = "has other rows than a file"
-	case err == nil && m.hasKeys() && got.orphans > before.orphans:
+	case err == nil && m.hasKeys() && got.hasMoreOrphans(before):
 		fault = "has committed orphans"
 	case err == nil:
 		return
-	case got != before:
+	case got.rows != before.rows:
 		fault = "has failed in part"
-	case !mustFail || code != model.CodeForeignKey:
+	case !mustFail, code != model.CodeForeignKey && !strings.HasPrefix(err.Error(), "no such table: main."): // the parent
 		fault = "has failed without need"
 	default:
 		return

@@ -10,11 +10,12 @@ type exception string
 
 const (
 	// The model imitates these.
-	foreignKeysOn exception = "a new session"
-	atomicRequest exception = "an atomic request fails"
-	pragmaInText  exception = "`PRAGMA foreign_keys` in an atomic request"
-	rqliteFormat  exception = "a result in the format of rqlite"
-	textInJSON    exception = "a string that is not UTF-8, over HTTP"
+	foreignKeysOn  exception = "a new session"
+	atomicRequest  exception = "an atomic request fails"
+	pragmaInText   exception = "`PRAGMA foreign_keys` in an atomic request"
+	rqliteFormat   exception = "a result in the format of rqlite"
+	textInJSON     exception = "a string that is not UTF-8, over HTTP"
+	wholeStatement exception = "a statement in a transaction fails unexpectedly"
 
 	// The model adopts the values of the cluster, or they are not compared.
 	countersAfterFailure exception = "counters after a failed request"
@@ -25,14 +26,11 @@ const (
 	cancelled          exception = "a request in a transaction is cancelled"
 	virtualFails       exception = "`CREATE VIRTUAL TABLE` fails in a transaction"
 	undoneAfterVirtual exception = "a part of a transaction is undone after `CREATE VIRTUAL TABLE`"
-
-	// Both transactions are rolled back.
-	reservedRows exception = "SQLite keeps rows of a failed `INSERT` in a transaction"
 )
 
 var exceptions = []exception{
 	foreignKeysOn, atomicRequest, pragmaInText, rqliteFormat, textInJSON, countersAfterFailure, countersWithVirtual, laterError,
-	cancelled, virtualFails, undoneAfterVirtual, reservedRows,
+	cancelled, virtualFails, undoneAfterVirtual, wholeStatement,
 }
 
 // accept counts a use of an exception.
@@ -125,21 +123,6 @@ func (c *comparison) followRollback(ctx context.Context, r request, got, want an
 		c.model.must("rollback")
 	}
 	return true, nil
-}
-
-// abandonKeptRows rolls back both transactions after the model has kept rows that the cluster may have undone. Reserved ids
-// need a check of uniqueness, for which SQLite keeps a journal of the statement.
-func (c *comparison) abandonKeptRows(ctx context.Context, r request) error {
-	c.accept(reservedRows)
-	c.concurrent = false
-	c.model.must("rollback")
-	if _, err := c.door.send(ctx, r); err != nil {
-		return err
-	}
-	if _, err := must(ctx, c.door, single("rollback")); err != nil || c.route != viaDriver {
-		return err
-	}
-	return c.adoptCounters(ctx)
 }
 
 // adoptCounters gives the model the counters of the session.

@@ -95,11 +95,11 @@ func (c *comparison) next(ctx context.Context, r request) error {
 		return err
 	}
 	written := c.model.written
-	c.model.watchesInserts, c.model.keptRows = c.concurrent && !r.isAtomic(), false
+	undone := c.model.undone
 	want := c.model.run(r)
 	c.tally.count(c.options, r, within, want.failure() != nil && c.model.written > written)
-	if c.model.keptRows && c.model.inTransaction() {
-		return c.abandonKeptRows(ctx, r)
+	if c.model.undone > undone {
+		c.accept(wholeStatement)
 	}
 	if err := c.step(ctx, r, within, want); err != nil {
 		return err

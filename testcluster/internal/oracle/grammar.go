@@ -65,7 +65,8 @@ var grammar = map[string][]string{
 	// The schema.
 	"ON":     {"", "", "", " on conflict {fail|ignore|replace|rollback}"},
 	"ACTION": {"cascade", "set null", "set default", "restrict", "no action"},
-	"PARENT": {"references $T(id){| on delete $ACTION}{| on update $ACTION}{| deferrable initially deferred}"},
+	// No key refers to t2, which scripts drop: unlike SQLite, rsqld executes no actions then. The engine tests that.
+	"PARENT": {"references {t0|t1}(id){| on delete $ACTION}{| on update $ACTION}{| deferrable initially deferred}"},
 	"TABLE": {
 		"(id integer primary key{|$ON| autoincrement}, $COLUMNS){| strict}",
 		"(id int primary key, $COLUMNS){| strict| without rowid| strict, without rowid}",

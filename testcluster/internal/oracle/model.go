@@ -24,8 +24,8 @@ type model struct {
 	written int
 	// surplus is the part of total_changes() that the cluster has not counted.
 	surplus int64
-	// With watchesInserts, an INSERT sets keptRows if it fails without a conflict and SQLite keeps some of its rows.
-	watchesInserts, keptRows bool
+	// undone counts the failed statements that the model has rolled back itself.
+	undone int
 }
 
 // openModel returns a model after it has executed a text.
@@ -111,21 +111,41 @@ func (m *model) execute(s statement) result {
 	if s.sql == beginConcurrent {
 		s.sql = "begin"
 	}
-	var before string
-	if m.watchesInserts && s.is("insert into") {
-		before = m.content()
+	if !s.is("insert", "replace", "update", "delete", "with") || !m.inTransaction() {
+		done, _ := m.executePlainly(s)
+		return done
 	}
+	m.must("savepoint statement")
+	done, code := m.executePlainly(s)
+	if !m.inTransaction() { // OR ROLLBACK has ended it
+		return done
+	}
+	if done.failure != nil && !isConflict(code) {
+		m.undone++
+		m.must("rollback to statement")
+	}
+	m.must("release statement")
+	return done
+}
+
+// executePlainly executes a statement without a savepoint around it. It also returns the extended code of a failure.
+func (m *model) executePlainly(s statement) (_ result, code int) {
 	rows, err := m.query(strings.ReplaceAll(s.sql, "total_changes()", fmt.Sprintf("total_changes()-(%d)", m.surplus)), s.args...)
 	if failed, is := errors.AsType[*sqlite.Error](err); is {
-		isConflict := failed.Code()&0xff == lib.SQLITE_CONSTRAINT && failed.Code() != lib.SQLITE_CONSTRAINT_DATATYPE
-		m.keptRows = m.keptRows || before != "" && !isConflict && m.content() != before
-		return result{failure: &failure{code: codeName(failed.Code()), message: failed.Error()}}
+		return result{failure: &failure{code: codeName(failed.Code()), message: failed.Error()}}, failed.Code()
 	}
 	m.fail(err)
 	if s.is("insert", "update", "delete") {
-		return result{rows: rows, changed: m.number("select changes()")}
+		return result{rows: rows, changed: m.number("select changes()")}, 0
 	}
-	return result{rows: rows}
+	return result{rows: rows}, 0
+}
+
+// isConflict reports whether the clause OR of a statement decides what an error leaves. After any other error, SQLite
+// may keep rows, and the model undoes them.
+func isConflict(code int) bool {
+	return code&0xff == lib.SQLITE_CONSTRAINT && code != lib.SQLITE_CONSTRAINT_DATATYPE &&
+		code != lib.SQLITE_CONSTRAINT_FOREIGNKEY
 }
 
 func (m *model) query(text string, args ...any) ([][]any, error) {

@@ -78,6 +78,7 @@ var ruleCases = []ruleCase{
 	{name: "atomic, schema", form: together, statements: list("drop table loose", "create table new(a)", wrongType)},
 	{name: "atomic, limit", form: together, statements: list(harmless, manyRows), limited: true},
 	{name: "atomic, deferred foreign key", form: together, statements: list(orphan, harmless)},
+	{name: "transaction, type", form: transactional, statements: list(wrongType)},
 	{name: "transaction, limit", form: transactional, statements: list(harmless, manyRows), limited: true},
 	{name: "transaction, deferred foreign key", form: transactional, statements: list(orphan, harmless)},
 
@@ -87,7 +88,6 @@ var ruleCases = []ruleCase{
 	{name: "not atomic, type", form: oneByOne, statements: list(harmless, wrongType), kept: harmless},
 	{name: "not atomic, limit", form: oneByOne, statements: list(harmless, manyRows), limited: true, kept: harmless},
 	{name: "transaction, unique", form: transactional, statements: list(harmless, "insert into t values(5, 5), (6, 1)"), kept: harmless},
-	{name: "transaction, type", form: transactional, statements: list(wrongType), kept: "insert into typed values(5)"},
 
 	// All rows arrive, or nothing changes.
 	{name: "large returning", setup: largeJobs, statements: list("delete from job returning body"), valid: true},

@@ -30,10 +30,6 @@ func compareSessions(t *testing.T, clients []sessionClient) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The scripts have no blobs, so this must change no result.
-	if _, err := c.control(t.Context(), "set", "sql.like_blobs=on"); err != nil {
-		t.Fatal(err)
-	}
 	for _, client := range clients {
 		completed := 0
 		for i := range sessionSeeds() {
@@ -155,12 +151,14 @@ func (r *sessionRun) explain(before history, first int) (err error) {
 			return fmt.Errorf("text %d %w: it has no reply", i+1, errUnexplained)
 		}
 		t, got := r.script[i], r.replies[i]
-		if got.refusesDrop() {
-			drop := slices.IndexFunc(t, func(s spelled) bool { return strings.HasPrefix(s.plain, "drop") })
+		if got.refusesHalfRebuild() {
+			drop := t.loneDrop()
 			if drop < 0 {
-				return fmt.Errorf("text %d %w: it drops no table", i+1, errUnexplained)
+				return fmt.Errorf("text %d %w: it drops no table outside of a transaction", i+1, errUnexplained)
 			}
-			m.runText(t[:drop], separate)
+			if r.client.grouping != atomic {
+				m.runText(t[:drop], separate)
+			}
 		}
 		for rest := t; got.refusesSavepoint(); rest = rest[1:] {
 			if len(rest) == 0 {
@@ -170,9 +168,6 @@ func (r *sessionRun) explain(before history, first int) (err error) {
 				break
 			}
 			m.runText(rest[:1], separate)
-		}
-		if got.refusesHalfRebuild() && (len(t) == 1 || !strings.HasPrefix(t[len(t)-1].plain, "drop")) {
-			return fmt.Errorf("text %d %w: it does not end in the middle of a rebuild", i+1, errUnexplained)
 		}
 		if got.isRefusal() {
 			break
@@ -194,6 +189,20 @@ func (r *sessionRun) explain(before history, first int) (err error) {
 		return fmt.Errorf("%v %w:\n got %v\nwant %v", sessionContent.statements[at], errUnexplained, r.content[at], want[at])
 	}
 	return nil
+}
+
+// loneDrop returns the position of the first DROP TABLE of a migration that is not between BEGIN and COMMIT, or -1.
+func (t text) loneDrop() int {
+	isOpen := false
+	for i, s := range t {
+		switch {
+		case s.plain == "begin", s.plain == "commit":
+			isOpen = s.plain == "begin"
+		case !isOpen && strings.HasPrefix(s.plain, "drop"):
+			return i
+		}
+	}
+	return -1
 }
 
 // explainFailure continues after a text whose last statement has failed in a model. An atomic part at its end may be undone,

@@ -22,20 +22,16 @@ type reply struct {
 
 // isRefusal reports whether the door has refused the text, or the whole request that begins with it.
 func (r reply) isRefusal() bool {
-	return strings.Contains(r.Error, "nothing was executed") || r.refusesDrop() || r.refusesHalfRebuild() ||
-		r.refusesSavepoint()
+	return strings.Contains(r.Error, "nothing was executed") || r.refusesHalfRebuild() || r.refusesSavepoint()
 }
 
 // refusesSavepoint reports whether libSQL has refused a SAVEPOINT outside of a transaction, and all that follows it,
 // because the request closes its stream without a RELEASE.
 func (r reply) refusesSavepoint() bool { return strings.Contains(r.Error, "before the RELEASE") }
 
-// refusesHalfRebuild reports whether an atomic text was rolled back because it drops a table and leaves the rest of
-// the rebuild to the next one.
+// refusesHalfRebuild reports whether a transaction or a single statement was rolled back because it drops a table and
+// leaves the rest of the rebuild to the next one.
 func (r reply) refusesHalfRebuild() bool { return strings.Contains(r.Error, "have lost their parents") }
-
-// refusesDrop reports whether libSQL has refused only the first DROP TABLE of the text that needs a lost pragma.
-func (r reply) refusesDrop() bool { return strings.Contains(r.Error, "the statement was not executed") }
 
 func joinValues(row []any) string {
 	return strings.ReplaceAll(strings.TrimSuffix(fmt.Sprintln(row...), "\n"), " ", "|")

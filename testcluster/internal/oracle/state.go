@@ -43,13 +43,3 @@ func (m *model) contentQueries() []string {
 	}
 	return queries
 }
-
-// content returns the results of contentQueries as a text.
-func (m *model) content() string {
-	var text strings.Builder
-	for _, query := range m.contentQueries() {
-		rows, err := m.query(query)
-		fmt.Fprintln(&text, rows, err)
-	}
-	return text.String()
-}

@@ -11,8 +11,8 @@ import (
 
 // With foreign keys on, SQLite's DROP TABLE first deletes all rows, and so executes the ON DELETE actions of other
 // tables. Migration tools drop a table in order to replace it, and expect its children to stay. Under the rule
-// PlainDrops, the statement therefore runs without foreign keys. The writer checks at the end of the transaction that
-// no row has lost its parent.
+// PlainDrops, the drop of a parent therefore runs without foreign keys. The writer checks at the end of the
+// transaction that no row has lost its parent.
 
 // droppedObject is the table of a DROP TABLE, of any kind.
 type droppedObject struct {
@@ -35,15 +35,12 @@ func (p *Preparer) preparePlainDrop(withKeys *sqlite.Stmt, text string) (stmt *s
 	return stmt, rest, err
 }
 
-// dropsPlainly reports whether the compiled statement is a DROP TABLE that must run without foreign keys. The drop of a
-// temporary or a virtual table does so only if it has children, because its check reads all tables with keys.
+// dropsPlainly reports whether the compiled statement is a DROP TABLE that must run without foreign keys, because one
+// refers to the table or to its shadow tables.
 func (p *Preparer) dropsPlainly() (bool, error) {
 	f := &p.Analysis
 	if f.dropped.name == "" || !p.Conn.ForeignKeys() || !model.PlainDrops.In(f.version) {
 		return false, nil
-	}
-	if f.droppedTable != "" {
-		return true, nil
 	}
 	parents := []string{f.dropped.name}
 	if f.dropped.isVirtual {
@@ -55,8 +52,8 @@ func (p *Preparer) dropsPlainly() (bool, error) {
 		maps.DeleteFunc(owners, func(_, owner string) bool { return sqltext.FoldName(owner) != f.dropped.name })
 		parents = slices.AppendSeq(parents, maps.Keys(owners))
 	}
-	child, err := p.findChild(f.dropped.schema, parents...)
-	return child != "", err
+	children, err := p.childrenOf(f.dropped.schema, parents...)
+	return len(children) > 0, err
 }
 
 // keepsReferences reports whether a renaming leaves the foreign keys of other tables with the former name. SQLite does
@@ -71,21 +68,30 @@ func (p *Preparer) keepsReferences(from string) (bool, error) {
 }
 
 // ChildOf returns another table of the main database that has a foreign key to a folded name, or "".
-func (p *Preparer) ChildOf(parent string) (string, error) { return p.findChild("main", parent) }
+func (p *Preparer) ChildOf(parent string) (string, error) {
+	children, err := p.childrenOf("main", parent)
+	for _, child := range children {
+		if sqltext.FoldName(child) != parent {
+			return child, err
+		}
+	}
+	return "", err
+}
 
-// findChild returns a table with a foreign key to one of some folded names, other than these tables, or "".
-func (p *Preparer) findChild(schema string, names ...string) (child string, err error) {
+// childrenOf returns the tables that have a foreign key to one of some folded names.
+func (p *Preparer) childrenOf(schema string, names ...string) (children []string, err error) {
 	isParent := func(name string) bool { return slices.Contains(names, sqltext.FoldName(name)) }
-	query := "SELECT name, sql FROM " + schema + ".sqlite_schema WHERE type = 'table' AND rootpage ORDER BY rowid"
+	query := "SELECT name, sql FROM " + schema + `.sqlite_schema
+		WHERE type = 'table' AND rootpage AND instr(lower(sql), 'references') ORDER BY rowid`
 	length := p.Conn.Limit(sqlite.LimitLength, model.LargestValue)
 	defer p.Conn.Limit(sqlite.LimitLength, length)
 	err = model.Query(p.Conn, query, func(row *sqlite.Stmt) error {
-		if child == "" && !isParent(row.ColumnText(0)) && slices.ContainsFunc(parents(row.ColumnText(1)), isParent) {
-			child = row.ColumnText(0)
+		if slices.ContainsFunc(parents(row.ColumnText(1)), isParent) {
+			children = append(children, row.ColumnText(0))
 		}
 		return nil
 	})
-	return child, err
+	return children, err
 }
 
 // Renaming contains the folded names of a table before and after ALTER TABLE.

@@ -112,6 +112,7 @@ func (p *Preparer) prepare(text string) (stmt *sqlite.Stmt, rest string, err err
 		return nil, "", failed
 	case isPlainDrop:
 		return p.preparePlainDrop(stmt, text)
+	case model.PlainDrops.In(current.Version):
 	case err == nil && p.Analysis.droppedTable != "":
 		stmt, err = p.keepReferences(stmt)
 	case p.Analysis.droppedTable != "":

@@ -35,11 +35,15 @@ func TestPlainDrops(t *testing.T) {
 		"hides a violation":  {"drop table p;" + again + "insert into sale values (7); insert into p values (1), (2)", "foreign_key_check"},
 		"temporary":          {temporary + "create table kept as select * from tc", ""},
 		"temporary refilled": {temporary + "create temp table tp(id primary key); insert into sale values (7); insert into tp values (1)", "foreign_key_check"},
-		"virtual":            {"drop table f", ""},
-		"shadow table":       {shadow + "drop table f", "foreign_key_check"},
-		"moved aside":        {aside + again + "insert into p select * from any_name; drop table any_name", ""},
-		"only moved aside":   {"delete from c;" + aside, "foreign_keys=on"},
-		"child moved aside":  {"pragma legacy_alter_table=on; alter table c rename to d", ""},
+		"child after parent": {"drop table p; insert into sale values (7); drop table c", "foreign_key_check"},
+		"violating child":    {"insert into sale values (7); drop table sale", ""},
+		"own parent": {"create table tree(id primary key, up references tree on delete ACTION);" +
+			"insert into tree values (1, null), (2, 1); drop table tree", ""},
+		"virtual":           {"drop table f", ""},
+		"shadow table":      {shadow + "drop table f", "foreign_key_check"},
+		"moved aside":       {aside + again + "insert into p select * from any_name; drop table any_name", ""},
+		"only moved aside":  {"delete from c;" + aside, "foreign_keys=on"},
+		"child moved aside": {"pragma legacy_alter_table=on; alter table c rename to d", ""},
 	} {
 		for _, action := range []string{"cascade", "set null", "restrict", "no action"} {
 			t.Run(name+"/"+action, func(t *testing.T) {
