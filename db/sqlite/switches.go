@@ -41,7 +41,10 @@ type Defaults struct {
 }
 
 const (
-	noLocalTime = "local time unavailable: the modifiers 'localtime' and 'utc' use UTC in rsqld, but this program " +
+	noLocalTime = "local time unavailable: the modifiers 'localtime' and 'utc' use UTC in rsqld, but the client or its " +
+		"node has another time zone (PRAGMA local_time=off): run both with TZ=UTC, accept UTC with PRAGMA " +
+		"local_time=on, or convert times in the program"
+	formerNoLocalTime = "local time unavailable: the modifiers 'localtime' and 'utc' use UTC in rsqld, but this program " +
 		"has another time zone (PRAGMA local_time=off): run it with TZ=UTC, or convert times in the program"
 	blobInSchema = "LIKE or GLOB would match a blob in an index, a CHECK constraint or a generated column, where " +
 		"rsqld never matches blobs: write CAST(column AS TEXT) in that definition, or store the value as text"

@@ -26,6 +26,8 @@ type vectors struct {
 	// columns contains the indexed column for each call of libsql_vector_idx() in the current run of a statement. The key
 	// is its sqlite3_context*.
 	columns map[uintptr]vectorColumn
+	// keepsArguments reports that the hidden columns of vector_top_k() return its arguments.
+	keepsArguments bool
 	// searches contains the open cursors of vector_top_k(). The key is the sqlite3_vtab_cursor*.
 	searches map[uintptr]*search
 }

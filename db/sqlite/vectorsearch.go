@@ -29,6 +29,9 @@ type search struct {
 	query *Stmt
 	// rank is the number of the current row, from 1. It is the rowid for a table without one.
 	rank int64
+	// arguments contains copies of the sqlite3_values for the hidden columns, or zeros. SQLite passes only one condition
+	// on such a column to the search, and tests all others against the column.
+	arguments [searchArguments]uintptr
 }
 
 func (c *Conn) installSearch() error {
@@ -76,6 +79,7 @@ func searchClose(tls *libc.TLS, cursor uintptr) int32 {
 	c := connOf(tls)
 	defer c.nest()()
 	c.vectors.searches[cursor].end()
+	c.vectors.searches[cursor].freeArguments(c)
 	delete(c.vectors.searches, cursor)
 	release(tls, cursor)
 	return lib.SQLITE_OK
@@ -83,6 +87,9 @@ func searchClose(tls *libc.TLS, cursor uintptr) int32 {
 
 func searchFilter(tls *libc.TLS, cursor uintptr, _ int32, _ uintptr, _ int32, argv uintptr) int32 {
 	c := connOf(tls)
+	if c.vectors.keepsArguments && !c.vectors.searches[cursor].copyArguments(c, argv) {
+		return lib.SQLITE_NOMEM
+	}
 	effort, err := c.vectors.searches[cursor].begin(c, argv)
 	if err == nil {
 		err = c.charge(effort)
@@ -101,8 +108,12 @@ func searchEOF(tls *libc.TLS, cursor uintptr) int32 {
 }
 
 func searchColumn(tls *libc.TLS, cursor, ctx uintptr, column int32) int32 {
-	if c := connOf(tls); column == searchArguments {
-		c.lib.ResultValue(tls, ctx, *c.lib.ResultRow.of(c.vectors.searches[cursor].query.handle))
+	c := connOf(tls)
+	switch s := c.vectors.searches[cursor]; {
+	case column == searchArguments:
+		c.lib.ResultValue(tls, ctx, *c.lib.ResultRow.of(s.query.handle))
+	case s.arguments[column] != 0:
+		c.lib.ResultValue(tls, ctx, s.arguments[column])
 	}
 	return lib.SQLITE_OK
 }
@@ -114,6 +125,26 @@ func searchRowID(tls *libc.TLS, cursor, rowid uintptr) int32 {
 		*at[int64](rowid) = s.query.ColumnInt64(1)
 	}
 	return lib.SQLITE_OK
+}
+
+// copyArguments replaces the arguments, and reports whether there was memory for them.
+func (s *search) copyArguments(c *Conn, argv uintptr) bool {
+	s.freeArguments(c)
+	for i := range s.arguments {
+		if s.arguments[i] = c.lib.Extended.Planner.CopyValue(c.tls, argument(argv, i)); s.arguments[i] == 0 {
+			return false
+		}
+	}
+	return true
+}
+
+func (s *search) freeArguments(c *Conn) {
+	for i, value := range s.arguments {
+		if value != 0 {
+			c.lib.Extended.Planner.FreeValue(c.tls, value)
+			s.arguments[i] = 0
+		}
+	}
 }
 
 // begin scans the table and moves to the nearest row. It returns the effort of the scan.

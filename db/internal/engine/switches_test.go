@@ -123,6 +123,21 @@ func TestLocalTimeOfSession(t *testing.T) {
 	}
 }
 
+// The error is the result of an entry, so its text changes only with the execution version.
+func TestLocalTimeErrorOfVersion(t *testing.T) {
+	t.Parallel()
+	for version, want := range map[uint32]string{
+		10: "but this program has another time zone (PRAGMA local_time=off): run it with TZ=UTC, or convert times in the program",
+		11: "run both with TZ=UTC, accept UTC with PRAGMA local_time=on, or convert times in the program",
+	} {
+		l, e := openAt(t, version)
+		err := l.run(e, "pragma local_time=off", "create table t as select time('12:00', 'utc')").Err
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("version %d: %v", version, err)
+		}
+	}
+}
+
 // A search for a prefix keeps its index under like_blobs, and finds blobs when there are some.
 func TestLikeBlobsUsesIndex(t *testing.T) {
 	t.Parallel()

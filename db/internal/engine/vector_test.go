@@ -33,6 +33,28 @@ func answerOf(t *testing.T, e *Engine, sql string) string {
 	return s.String()
 }
 
+// The hidden columns of vector_top_k are its arguments. In earlier execution versions they are NULL.
+func TestVectorSearchArguments(t *testing.T) {
+	t.Parallel()
+	for version, isNull := range map[uint32]bool{10: true, 11: false} {
+		l, e := openAt(t, version)
+		l.must(e, vectorSchema)
+		for query, want := range map[string][2]string{
+			"count(*) from vector_top_k('i', '[0,1]', 2) where k = 2":                            {"2", "0"},
+			"count(*) from vector_top_k('i', '[0,1]', 2) where k = 3":                            {"0", "0"},
+			"count(*) from vector_top_k('i', '[0,1]', 2) where k > 1 and idx = 'i'":              {"2", "0"},
+			"count(*) from vector_top_k('i', vector('[0,1]'), 2) where vector = vector('[0,1]')": {"2", "0"},
+			"quote(idx) || quote(vector) || quote(k) from vector_top_k('I', '[0,1]', 1.0)":       {"'I''[0,1]'1.0", "NULLNULLNULL"},
+			"total(s.k) from generate_series(1, 3), vector_top_k('i', '[0,1]', value) as s":      {"14", "0"},
+		} {
+			want := want[map[bool]int{true: 1}[isNull]]
+			if got := answerOf(t, e, "select "+query); got != want {
+				t.Errorf("version %d: %s: got %s, want %s", version, query, got, want)
+			}
+		}
+	}
+}
+
 // libSQL 0.5.29 has the same rows, with distances rounded to 32 bits, and refuses the same queries. The exceptions are marked.
 func TestVectorQueries(t *testing.T) {
 	t.Parallel()
