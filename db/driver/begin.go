@@ -76,6 +76,9 @@ func (c *Conn) begin(ctx context.Context, o txstate.Options) error {
 	if err := c.awaitLevel(ctx, level); err != nil {
 		return err
 	}
+	if err := c.turnOffLocalTime(ctx); err != nil {
+		return err
+	}
 	if !c.tx.Exists() && !o.ReadOnly && !o.Immediate {
 		if err := c.ensureReady(ctx); err != nil {
 			return err
@@ -107,7 +110,8 @@ func (r *call) beginFrame(ctx context.Context, id uint64, o txstate.Options) *sq
 	begin := &sqlpb.Begin{Id: id, ReadOnly: o.ReadOnly, Immediate: o.Immediate, Level: levels[cmp.Or(Level(o.Level), c.level)], MinIndex: c.Index(),
 		TimeoutMs: milliseconds(max(c.busyTimeout, c.connector.config.BusyTimeout)), MaxStalenessMs: milliseconds(c.connector.config.MaxStaleness), SessionValues: c.values,
 		Concurrent: o.Concurrent && !o.ReadOnly, Exclusive: o.Exclusive && !o.ReadOnly, Provisional: !o.ReadOnly,
-		LockTimeoutMs: milliseconds(c.busyTimeout), Adaptable: o.IsAdaptable(), Brief: o.Brief, OnlyTerm: r.onlyTerm()}
+		LockTimeoutMs: milliseconds(c.busyTimeout), Adaptable: o.IsAdaptable(), Brief: o.Brief, OnlyTerm: r.onlyTerm(),
+		OtherZone: c.announcesZone(c.values)}
 	if c.queued > 0 {
 		begin.LockTimeoutMs = milliseconds(c.lockTimeout() - c.queued)
 	}

@@ -43,6 +43,7 @@ type Conn struct {
 	address  string // of the current node, or of the last one
 	node     uint64
 	product  string
+	zones    zones
 	database database
 	// counted is the state in which the Connector counts the session, and reads the number of reads that it has not counted yet.
 	counted balance.Session

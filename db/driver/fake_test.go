@@ -13,12 +13,16 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/rsqld/rsqld/db/internal/zone"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	zone.Pretend(time.UTC) // in other zones the requests differ, see TestZoneCostsNoRequest
+	goleak.VerifyTestMain(m)
+}
 
 // fakeCluster is a cluster of simulated nodes in memory. A test determines their answers.
 type fakeCluster struct {
@@ -26,8 +30,10 @@ type fakeCluster struct {
 	nodes  []*fakeNode
 	leader uint64
 	// shop is the id of the only named database, or zero while it does not exist.
-	shop  uint64
-	tasks sync.WaitGroup
+	shop uint64
+	// relaysZone is that field of each Welcome. It must not change once a session is open.
+	relaysZone bool
+	tasks      sync.WaitGroup
 }
 
 // fakeNode is a simulated node. Its address is its name.
@@ -283,7 +289,7 @@ func (s *fakeSession) hello(h *sqlpb.Hello) {
 	}
 	s.send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Welcome{Welcome: &sqlpb.Welcome{
 		Version: 1, Node: n.id, Session: s.id, Leader: leader, Members: members, Product: "rsqld test", Epoch: epoch,
-		Database: database, DatabaseId: s.shop}}})
+		Database: database, DatabaseId: s.shop, RelaysZone: n.cluster.relaysZone}}})
 }
 
 // send sends frames, and reports whether the session is still open.

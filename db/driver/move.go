@@ -48,6 +48,7 @@ func (c *Conn) adopt(g *greeting) {
 		c.session, c.storedAt = g.welcome.Session, time.Now()
 	}
 	c.node, c.product, c.unready = g.welcome.Node, g.welcome.Product, g.readiness() == balance.Unready
+	c.learnZone(g.welcome)
 	c.database.enter(cmp.Or(g.welcome.Database, DefaultDatabase), g.welcome.DatabaseId)
 	c.recount(c.position())
 }

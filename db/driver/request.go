@@ -109,6 +109,14 @@ type packedRequest struct {
 
 // executePacked executes a request without recording it.
 func (c *Conn) executePacked(ctx context.Context, r packedRequest) (*Results, error) {
+	if err := c.turnOffLocalTime(ctx); err != nil {
+		return nil, err
+	}
+	return c.sendPacked(ctx, r)
+}
+
+// sendPacked sends a request with the values that the session has now, and waits for the first frame of the answer.
+func (c *Conn) sendPacked(ctx context.Context, r packedRequest) (*Results, error) {
 	if err := c.useTransaction(ctx); err != nil {
 		return nil, err
 	}
@@ -134,7 +142,7 @@ func (c *Conn) executePacked(ctx context.Context, r packedRequest) (*Results, er
 			Id: id, Statements: r.statements, Atomic: r.atomic, Level: levels[r.level], Seq: call.seq, TimeoutMs: c.timeoutMs(ctx),
 			MaxStalenessMs: milliseconds(r.maxStaleness), ReadOnly: r.readOnly, Heavy: r.heavy, InTransaction: call.joins,
 			Repeated: call.unknown != nil, SessionValues: call.values, Key: r.key, Acknowledged: r.acknowledged,
-			OnlyTerm: call.onlyTerm(),
+			OnlyTerm: call.onlyTerm(), OtherZone: c.announcesZone(call.values),
 		}
 		if wanted == LevelSession {
 			f.execute.MinIndex = c.Index()

@@ -71,8 +71,10 @@ func (s *stream) setUpAlone(sql string) bool {
 	if h.Pragma() != foreignKeys || h.Schema != "" || !h.HasValue || !h.TurnsOn() || h.Tail.Rest() != "" {
 		return false
 	}
-	const requestedKeys = 16 << switchesShift // the switch that the pragma sets
-	if err := s.conn.SetState((traitValues | traitForeignKeys | requestedKeys).state()); err != nil {
+	const requestedKeys traits = 16 << switchesShift // the switch that the pragma sets
+	const noLocalTime traits = 8 << switchesShift    // the switch with which a node would begin the session
+	values := traitValues | traitForeignKeys | requestedKeys | noLocalTime.when(!s.conn.InUTC())
+	if err := s.conn.SetState(values.state()); err != nil {
 		panic(err) // state has encoded it
 	}
 	s.conn.SetMinIndex(index)

@@ -1014,6 +1014,8 @@ type Welcome struct {
 	Database       string                 `protobuf:"bytes,11,opt,name=database,proto3" json:"database,omitempty"`                                   // of the session; empty: this node has only "default", and has ignored the name in Hello
 	DatabaseId     uint64                 `protobuf:"varint,12,opt,name=database_id,json=databaseId,proto3" json:"database_id,omitempty"`            // zero for "default"
 	FormerClusters [][]byte               `protobuf:"bytes,13,rep,name=former_clusters,json=formerClusters,proto3" json:"former_clusters,omitempty"` // those whose tokens a restore has kept in this one: a client prefers this one
+	OtherZone      bool                   `protobuf:"varint,14,opt,name=other_zone,json=otherZone,proto3" json:"other_zone,omitempty"`               // the time zone of this node is not UTC
+	RelaysZone     bool                   `protobuf:"varint,15,opt,name=relays_zone,json=relaysZone,proto3" json:"relays_zone,omitempty"`            // all nodes of the cluster understand other_zone in Execute and Begin
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1139,6 +1141,20 @@ func (x *Welcome) GetFormerClusters() [][]byte {
 	return nil
 }
 
+func (x *Welcome) GetOtherZone() bool {
+	if x != nil {
+		return x.OtherZone
+	}
+	return false
+}
+
+func (x *Welcome) GetRelaysZone() bool {
+	if x != nil {
+		return x.RelaysZone
+	}
+	return false
+}
+
 type Execute struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Id         uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"` // number of the request, chosen by the client, ascending from 1
@@ -1161,9 +1177,12 @@ type Execute struct {
 	SessionValues *SessionValues `protobuf:"bytes,12,opt,name=session_values,json=sessionValues,proto3" json:"session_values,omitempty"`
 	Heavy         bool           `protobuf:"varint,13,opt,name=heavy,proto3" json:"heavy,omitempty"` // the request writes for a long time: the leader tries it before all nodes execute it
 	// key identifies a write in place of the session and seq, which must not be zero. All sessions of a user share the keys.
-	Key           string `protobuf:"bytes,14,opt,name=key,proto3" json:"key,omitempty"`
-	Acknowledged  bool   `protobuf:"varint,15,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`         // for level linearizable: the read need not wait for a long entry that has not been acknowledged
-	OnlyTerm      uint64 `protobuf:"varint,16,opt,name=only_term,json=onlyTerm,proto3" json:"only_term,omitempty"` // a write outside of a transaction is refused in any other term, see Error.term; zero: in none
+	Key          string `protobuf:"bytes,14,opt,name=key,proto3" json:"key,omitempty"`
+	Acknowledged bool   `protobuf:"varint,15,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`         // for level linearizable: the read need not wait for a long entry that has not been acknowledged
+	OnlyTerm     uint64 `protobuf:"varint,16,opt,name=only_term,json=onlyTerm,proto3" json:"only_term,omitempty"` // a write outside of a transaction is refused in any other term, see Error.term; zero: in none
+	// other_zone reports that the time zone of the client is not UTC. Missing session_values then have PRAGMA local_time=off.
+	// The node of the client also sets it for its own zone.
+	OtherZone     bool `protobuf:"varint,17,opt,name=other_zone,json=otherZone,proto3" json:"other_zone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1310,6 +1329,13 @@ func (x *Execute) GetOnlyTerm() uint64 {
 	return 0
 }
 
+func (x *Execute) GetOtherZone() bool {
+	if x != nil {
+		return x.OtherZone
+	}
+	return false
+}
+
 // Begin begins a transaction of the session. The requests until Commit are executed as a whole or not at all, and read
 // their own writes. The answer is Done. The first request of a read-write transaction takes the write lock: it waits for
 // the current holder, and blocks all other writers until the transaction ends. If it fails with CLASS_BUSY, the
@@ -1345,7 +1371,8 @@ type Begin struct {
 	// order_ids, with concurrent, makes the keys that the transaction generates follow the order of the commits. A relay
 	// sets it if only the setting sql.transactions has made the transaction concurrent.
 	OrderIds      bool   `protobuf:"varint,16,opt,name=order_ids,json=orderIds,proto3" json:"order_ids,omitempty"`
-	OnlyTerm      uint64 `protobuf:"varint,17,opt,name=only_term,json=onlyTerm,proto3" json:"only_term,omitempty"` // as in Execute, for the first attempt to take the write lock
+	OnlyTerm      uint64 `protobuf:"varint,17,opt,name=only_term,json=onlyTerm,proto3" json:"only_term,omitempty"`    // as in Execute, for the first attempt to take the write lock
+	OtherZone     bool   `protobuf:"varint,18,opt,name=other_zone,json=otherZone,proto3" json:"other_zone,omitempty"` // as in Execute
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1497,6 +1524,13 @@ func (x *Begin) GetOnlyTerm() uint64 {
 		return x.OnlyTerm
 	}
 	return 0
+}
+
+func (x *Begin) GetOtherZone() bool {
+	if x != nil {
+		return x.OtherZone
+	}
+	return false
 }
 
 // Commit ends the session's transaction. Done reports that it is committed. A repeated Commit with the same seq, to any
@@ -2464,7 +2498,7 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x18\n" +
 	"\alearner\x18\x04 \x01(\bR\alearner\x12\x19\n" +
 	"\x05ready\x18\x05 \x01(\bH\x00R\x05ready\x88\x01\x01B\b\n" +
-	"\x06_ready\"\x82\x03\n" +
+	"\x06_ready\"\xc2\x03\n" +
 	"\aWelcome\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\x04R\x04node\x12\x18\n" +
@@ -2480,7 +2514,11 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\bdatabase\x18\v \x01(\tR\bdatabase\x12\x1f\n" +
 	"\vdatabase_id\x18\f \x01(\x04R\n" +
 	"databaseId\x12'\n" +
-	"\x0fformer_clusters\x18\r \x03(\fR\x0eformerClusters\"\x9a\x04\n" +
+	"\x0fformer_clusters\x18\r \x03(\fR\x0eformerClusters\x12\x1d\n" +
+	"\n" +
+	"other_zone\x18\x0e \x01(\bR\totherZone\x12\x1f\n" +
+	"\vrelays_zone\x18\x0f \x01(\bR\n" +
+	"relaysZone\"\xb9\x04\n" +
 	"\aExecute\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x127\n" +
 	"\n" +
@@ -2501,7 +2539,9 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\x05heavy\x18\r \x01(\bR\x05heavy\x12\x10\n" +
 	"\x03key\x18\x0e \x01(\tR\x03key\x12\"\n" +
 	"\facknowledged\x18\x0f \x01(\bR\facknowledged\x12\x1b\n" +
-	"\tonly_term\x18\x10 \x01(\x04R\bonlyTerm\"\xc0\x04\n" +
+	"\tonly_term\x18\x10 \x01(\x04R\bonlyTerm\x12\x1d\n" +
+	"\n" +
+	"other_zone\x18\x11 \x01(\bR\totherZone\"\xdf\x04\n" +
 	"\x05Begin\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tread_only\x18\x02 \x01(\bR\breadOnly\x12)\n" +
@@ -2523,7 +2563,9 @@ const file_transport_wire_sql_proto_rawDesc = "" +
 	"\tadaptable\x18\x0e \x01(\bR\tadaptable\x12\x14\n" +
 	"\x05brief\x18\x0f \x01(\bR\x05brief\x12\x1b\n" +
 	"\torder_ids\x18\x10 \x01(\bR\borderIds\x12\x1b\n" +
-	"\tonly_term\x18\x11 \x01(\x04R\bonlyTerm\"I\n" +
+	"\tonly_term\x18\x11 \x01(\x04R\bonlyTerm\x12\x1d\n" +
+	"\n" +
+	"other_zone\x18\x12 \x01(\bR\totherZone\"I\n" +
 	"\x06Commit\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x1d\n" +

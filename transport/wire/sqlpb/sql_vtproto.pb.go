@@ -671,6 +671,26 @@ func (m *Welcome) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.RelaysZone {
+		i--
+		if m.RelaysZone {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x78
+	}
+	if m.OtherZone {
+		i--
+		if m.OtherZone {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x70
+	}
 	if len(m.FormerClusters) > 0 {
 		for iNdEx := len(m.FormerClusters) - 1; iNdEx >= 0; iNdEx-- {
 			i -= len(m.FormerClusters[iNdEx])
@@ -789,6 +809,18 @@ func (m *Execute) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.OtherZone {
+		i--
+		if m.OtherZone {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x88
 	}
 	if m.OnlyTerm != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.OnlyTerm))
@@ -948,6 +980,18 @@ func (m *Begin) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.OtherZone {
+		i--
+		if m.OtherZone {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x90
 	}
 	if m.OnlyTerm != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.OnlyTerm))
@@ -2238,6 +2282,12 @@ func (m *Welcome) SizeVT() (n int) {
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
+	if m.OtherZone {
+		n += 2
+	}
+	if m.RelaysZone {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2301,6 +2351,9 @@ func (m *Execute) SizeVT() (n int) {
 	if m.OnlyTerm != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.OnlyTerm))
 	}
+	if m.OtherZone {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2362,6 +2415,9 @@ func (m *Begin) SizeVT() (n int) {
 	}
 	if m.OnlyTerm != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.OnlyTerm))
+	}
+	if m.OtherZone {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4477,6 +4533,46 @@ func (m *Welcome) UnmarshalVT(dAtA []byte) error {
 			m.FormerClusters = append(m.FormerClusters, make([]byte, postIndex-iNdEx))
 			copy(m.FormerClusters[len(m.FormerClusters)-1], dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 14:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OtherZone", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.OtherZone = bool(v != 0)
+		case 15:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field RelaysZone", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.RelaysZone = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -4883,6 +4979,26 @@ func (m *Execute) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 17:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OtherZone", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.OtherZone = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -5283,6 +5399,26 @@ func (m *Begin) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 18:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OtherZone", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.OtherZone = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

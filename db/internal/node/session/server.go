@@ -11,6 +11,7 @@ import (
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/node/access"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
@@ -19,6 +20,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/node/task"
 	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/internal/usage"
+	"github.com/rsqld/rsqld/db/internal/zone"
 	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft/replica"
@@ -74,6 +76,8 @@ type Server struct {
 
 	maxStatements int
 	slowStatement time.Duration
+	// hasOtherZone reports that the time zone of this node is not UTC.
+	hasOtherZone bool
 
 	open registry
 	// announced is the roster at the last call of AnnounceMembers.
@@ -86,7 +90,7 @@ func New(c Config) *Server {
 		access: c.Access, clock: c.Clock, cluster: c.Cluster, clusterID: c.ClusterID, databases: c.Databases,
 		life: c.Life, log: c.Log, measured: c.Measured, memory: c.Memory, onControl: c.OnControl,
 		progress: c.Progress, replica: c.Replica, self: c.Self, stores: c.Stores, tracer: c.Tracer, version: c.Version,
-		maxStatements: c.MaxStatements, slowStatement: c.SlowStatement,
+		maxStatements: c.MaxStatements, slowStatement: c.SlowStatement, hasOtherZone: !zone.IsUTC(),
 	}
 }
 
@@ -144,12 +148,14 @@ func (sv *Server) serve(ctx context.Context, s *Session) {
 
 func (sv *Server) welcome(s *Session) *sqlpb.Welcome {
 	leader, _, _ := sv.replica.Leader()
+	version := sv.databases.Default().Execution() // 0 while the node joins
 	return &sqlpb.Welcome{
 		Version: cluster.ProtocolVersion, Node: uint64(sv.self.Node), Cluster: sv.clusterID[:], Session: s.id[:],
 		Leader: uint64(leader), Members: sv.progress.Roster(), ClusterTime: sv.databases.LastTime(),
 		Index: uint64(sv.replica.Applied()), Product: "rsqld " + sv.version,
 		Epoch: sv.self.Epoch.String(), Database: s.database.Name, DatabaseId: uint64(s.database.ID),
 		FormerClusters: identity.FormerClusters(sv.databases.Default().State().Predecessors, sv.clusterID),
+		OtherZone:      sv.hasOtherZone, RelaysZone: version != 0 && model.ZonedSessions.In(version),
 	}
 }
 

@@ -2,8 +2,31 @@ package session
 
 import (
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
+
+// valuesRequest is an Execute or a Begin.
+type valuesRequest interface {
+	GetSessionValues() *sqlpb.SessionValues
+	GetOtherZone() bool
+}
+
+// valuesOf returns the session values with which a request begins.
+func (s *Session) valuesOf(r valuesRequest) model.SessionValues {
+	v := s.engine.DecodeSessionValues(r.GetSessionValues())
+	if s.beginsInOtherZone(r) && model.SessionSwitches.In(s.engine.Execution()) {
+		v.Switches |= sqlite.NoLocalTime
+	}
+	return v
+}
+
+// beginsInOtherZone reports whether a request has no session values yet, and its client or the client's node is not in
+// UTC. A relay passes this on beside the values instead of choosing them: they are part of the digest of a write, which
+// must be the same if the client repeats the write at a node in another zone.
+func (s *Session) beginsInOtherZone(r valuesRequest) bool {
+	return r.GetSessionValues() == nil && (r.GetOtherZone() || s.server.hasOtherZone && !s.Relayed)
+}
 
 // setValues stores the session values of an error from the leader. It has none if the request has not changed them.
 func (e *execution) setValues(changed *sqlpb.SessionValues) {
@@ -19,7 +42,7 @@ func (e *execution) sessionValues() model.SessionValues {
 	if e.values != nil {
 		return *e.values
 	}
-	return e.session.engine.DecodeSessionValues(e.request.SessionValues)
+	return e.session.valuesOf(e.request)
 }
 
 // updateValues updates the session values after a statement outside of a transaction.

@@ -20,7 +20,7 @@ import (
 func (e *execution) write(ctx context.Context, term raft.Term, values *model.SessionValues, script *commandpb.Script) *fault.Error {
 	before := values
 	if before == nil {
-		given := e.session.engine.DecodeSessionValues(e.request.SessionValues)
+		given := e.session.valuesOf(e.request)
 		before = &given
 	}
 	command := &commandpb.Command{SessionValues: before.Message(), Body: &commandpb.Command_Script{Script: script}}
