@@ -7,8 +7,6 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-	"time"
-	_ "time/tzdata"
 
 	rsqld "github.com/rsqld/rsqld/db/driver"
 )
@@ -146,16 +144,6 @@ func FuzzTexts(f *testing.F) {
 			t.Error(err)
 		}
 	})
-}
-
-func TestIsUTC(t *testing.T) {
-	for name, want := range map[string]bool{
-		"UTC": true, "Africa/Abidjan": true, "Asia/Tokyo": false, "Europe/London": false, "Atlantic/Canary": false,
-	} {
-		if zone, err := time.LoadLocation(name); err != nil || isUTC(zone) != want {
-			t.Errorf("%s: want %t (%v)", name, want, err)
-		}
-	}
 }
 
 func TestVersions(t *testing.T) {

@@ -3,6 +3,7 @@ package standin
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,8 +12,12 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	rsqld "github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/internal/zone"
 	"github.com/rsqld/rsqld/db/sqltext"
+	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
 // Pragmas of the session make a node behave like the program's SQLite. A cluster ignores them before execution version
@@ -20,9 +25,6 @@ import (
 
 // renewalInterval is the least time between two such repetitions.
 const renewalInterval = 5 * time.Second
-
-// quotedStrings permits texts in double quotes, as all three drivers do.
-const quotedStrings = "PRAGMA quoted_strings=on"
 
 // switches contains what a connection needs from its session.
 type switches struct {
@@ -54,22 +56,9 @@ var warnOfRecursion = sync.OnceFunc(func() {
 		"sql.recursive_triggers=on: set " + recursionVariable + " to on or off")
 })
 
-// systemZone is the local time zone of C. A program can replace that of Go.
-var systemZone = time.Local
-
-// isUTC reports whether a zone equals UTC in the years for which SQLite asks the system.
-func isUTC(zone *time.Location) bool {
-	for t := time.Unix(0, 0).In(zone); !t.IsZero() && t.Year() < 2038; _, t = t.ZoneBounds() {
-		if _, offset := t.Zone(); offset != 0 {
-			return false
-		}
-	}
-	return true
-}
-
 // imitate gives a new session the behaviour of the program's SQLite. The program's pragmas will follow.
 func (c *Conn) imitate(ctx context.Context, pragmas []string) error {
-	c.switches = switches{likeBlobs: c.name.Traits.LikeBlobs, utc: isUTC(systemZone) && isUTC(time.Local)}
+	c.switches = switches{likeBlobs: c.name.Traits.LikeBlobs, utc: zone.IsUTC()}
 	c.pragmas.busyMs = c.name.Traits.BusyMs
 	recursive, err := c.setSwitches(ctx)
 	if err != nil {
@@ -89,24 +78,52 @@ func (c *Conn) imitate(ctx context.Context, pragmas []string) error {
 	return err
 }
 
-// renewSwitches sets the switches again if that is due.
-func (c *Conn) renewSwitches(ctx context.Context) (err error) {
-	switch s := &c.switches; {
-	case !c.AutoCommit() || time.Since(s.renewed) < renewalInterval:
-	case s.likeBlobs || !s.utc:
-		_, err = c.setSwitches(ctx)
-	default:
-		s.renewed = time.Now()
-		_, err = c.ask(ctx, quotedStrings)
+// renewSwitches precedes each statement and transaction. It sets the switches again if that is due.
+func (c *Conn) renewSwitches(ctx context.Context) error {
+	if !c.AutoCommit() {
+		return nil
 	}
-	return err
+	if s := c.switches; (s.likeBlobs || !s.utc) && time.Since(s.renewed) >= renewalInterval {
+		if _, err := c.setSwitches(ctx); err != nil {
+			return err
+		}
+	}
+	return c.overrideDefaults()
+}
+
+// overrideDefaults gives the session PRAGMA quoted_strings=on, and like_blobs=off unless it has turned that on. The
+// defaults of execution version 11 differ from those of the program's SQLite in both.
+//
+// It changes the values of the session instead of executing the pragmas. That needs no round trip, so each request can
+// have them, including the first one after an upgrade. An older node or leader drops them from the values of its answer.
+func (c *Conn) overrideDefaults() error {
+	const likeBlobs, noLikeBlobs, quotedStrings = 4, 64, 128 // see SessionValues.switches
+	state := c.session.State()
+	_, indexSize := binary.Uvarint(state)
+	var values sqlpb.SessionValues
+	if err := values.UnmarshalVT(state[indexSize:]); err != nil {
+		return err
+	}
+	wanted := values.Switches | quotedStrings
+	if !c.switches.likeBlobs && wanted&likeBlobs == 0 {
+		wanted |= noLikeBlobs
+	}
+	if wanted == values.Switches {
+		return nil
+	}
+	values.Switches = wanted
+	state, err := proto.MarshalOptions{}.MarshalAppend([]byte{0}, &values) // the Connector has the log index
+	if err != nil {
+		return err
+	}
+	return c.session.SetState(state)
 }
 
 // setSwitches executes the pragmas, and returns the value of recursive_triggers.
 func (c *Conn) setSwitches(ctx context.Context) (recursive bool, err error) {
 	s := &c.switches
-	values, err := c.ask(ctx, fmt.Sprintf(quotedStrings+
-		"; PRAGMA like_blobs=%t; PRAGMA local_time=%t; PRAGMA recursive_triggers; PRAGMA like_blobs", s.likeBlobs, s.utc))
+	values, err := c.ask(ctx, fmt.Sprintf(
+		"PRAGMA like_blobs=%t; PRAGMA local_time=%t; PRAGMA recursive_triggers; PRAGMA like_blobs", s.likeBlobs, s.utc))
 	if err != nil {
 		return false, err
 	}

@@ -35,9 +35,10 @@ func (p plain) Bind(parameters []string, _ []driver.NamedValue, _ int) ([]any, e
 	return make([]any, len(parameters)), nil
 }
 
-func (plain) Converter(string) func(any) any   { return nil }
-func (plain) Rows(r *standin.Rows) driver.Rows { return r }
-func (plain) Error(e *rsqld.Error) error       { return e }
+func (plain) Prepared(text string) (string, int) { return text, -1 }
+func (plain) Converter(string) func(any) any     { return nil }
+func (plain) Rows(r *standin.Rows) driver.Rows   { return r }
+func (plain) Error(e *rsqld.Error) error         { return e }
 
 // TestOutageLeavesNoTransaction stops the node during the last text of a transaction, and restarts it afterwards.
 func TestOutageLeavesNoTransaction(t *testing.T) {

@@ -48,5 +48,10 @@ var options = []scenario{
 		p.query(replace)
 	}},
 	{name: "local time", run: func(p *program) { p.query("SELECT datetime(0, 'unixepoch', 'localtime')") }},
+	{name: "texts in double quotes", run: func(p *program) {
+		p.exec(`CREATE TABLE v(x); INSERT INTO v VALUES ("one")`)
+		p.transact(nil, commit, func() { p.exec(`UPDATE v SET x = x || "two" WHERE x = "one"`) })
+		p.query(`SELECT "x", "three" FROM v`)
+	}},
 	{name: "fast secure deletion", run: func(p *program) { p.exec("PRAGMA secure_delete=fast") }},
 }

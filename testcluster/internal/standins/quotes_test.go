@@ -1,0 +1,93 @@
+package standins
+
+import (
+	"context"
+	"database/sql"
+	"log/slog"
+	"net/url"
+	"path/filepath"
+	"testing"
+
+	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/standin"
+)
+
+// A connection keeps texts in double quotes, and a LIKE that matches no blobs, from its first statement after an upgrade
+// on. Its cluster has ignored both pragmas when it was opened.
+func TestQuotesOutliveUpgrades(t *testing.T) {
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	config := db.Config{Data: t.TempDir(), Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}
+	node, err := db.Open(t.Context(), config)
+	must(node, err)
+	defer func() { must(nil, node.Abort(context.Background())) }()
+	admin, err := node.Connector().Open(t.Context())
+	must(admin, err)
+	defer admin.Close()
+	upgrade := func(args ...string) {
+		results, err := admin.Control(t.Context(), "upgrade", args...)
+		must(results, err)
+		must(nil, results.Close())
+	}
+	must(admin.ExecContext(t.Context(), "CREATE TABLE t(b)", nil))
+	for range engine.NewestVersion - 5 {
+		upgrade("back")
+	}
+	cred := url.QueryEscape(filepath.Join(config.Data, "admin.pem"))
+	name, err := standin.ParseName("rsqld://" + node.Address() + "/?cred=" + cred)
+	must(name, err)
+	const write = `INSERT INTO t VALUES (x'61') RETURNING "text" || (b LIKE 'a')`
+	var open []*sql.Tx
+	uses := map[string]func(*sql.DB) *sql.Row{
+		"a read":  func(pool *sql.DB) *sql.Row { return pool.QueryRow(`SELECT "text" || (x'61' LIKE 'a')`) },
+		"a write": func(pool *sql.DB) *sql.Row { return pool.QueryRow(write) },
+		"a prepared statement": func(pool *sql.DB) *sql.Row {
+			stmt, err := pool.Prepare(write)
+			must(stmt, err)
+			return stmt.QueryRow()
+		},
+		"a transaction": func(pool *sql.DB) *sql.Row {
+			tx, err := pool.Begin()
+			must(tx, err)
+			open = append(open, tx)
+			return tx.QueryRow(write)
+		},
+	}
+	pools := make(map[string]*sql.DB)
+	for use := range uses {
+		pools[use] = sql.OpenDB(plain{name: name})
+		defer pools[use].Close()
+		must(pools[use].Exec(write))
+	}
+	for range engine.NewestVersion - 6 {
+		upgrade()
+	}
+	pool := sql.OpenDB(plain{name: name})
+	defer pool.Close()
+	must(pool.Exec(write))
+	early, err := pool.Begin()
+	must(early, err)
+	uses["an earlier transaction"] = func(*sql.DB) *sql.Row {
+		open = append(open, early)
+		return early.QueryRow(write)
+	}
+	upgrade()
+	if _, err := admin.ExecContext(t.Context(), write, nil); err == nil {
+		t.Fatal("the driver rsqld takes a name for a text too")
+	}
+	for use, query := range uses {
+		var got string
+		if err := query(pools[use]).Scan(&got); err != nil || got != "text0" {
+			t.Errorf("%s returns %q: %v", use, got, err)
+		}
+		for _, tx := range open { // they have the write lock
+			must(nil, tx.Rollback())
+		}
+		open = nil
+	}
+}
