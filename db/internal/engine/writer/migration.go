@@ -93,7 +93,10 @@ func (w *Writer) beforeMigrationStep(stmt *sqlite.Stmt) (*cascade, error) {
 		return nil, nil
 	}
 	if w.Follows(model.PlainDrops) {
-		return nil, w.takeCensus()
+		if err := w.takeCensus(); err != nil {
+			return nil, err
+		}
+		return nil, w.discountOrphans(f.DroppedTable())
 	}
 	check := w.takeCensus
 	if m.isAlone {

@@ -104,6 +104,19 @@ func (w *Writer) takeCensus() error {
 	return nil
 }
 
+// discountOrphans precedes the drop of a table. The census cannot tell old orphans from the violations that were
+// deferred when it was taken, so those that vanish with the table must not make room for the latter.
+func (w *Writer) discountOrphans(table string) error {
+	m := &w.migration
+	if table == "" || m.census == nil || m.census.old == total(m.census.found) {
+		return nil
+	}
+	vanishing, err := w.countOrphansIn(table, "")
+	maps.DeleteFunc(vanishing, func(parent string, _ orphans) bool { return m.isRebuilt(parent) })
+	m.census = &census{m.census.found, max(0, m.census.old-total(vanishing))}
+	return err
+}
+
 // takePostponedCensus forgets the rebuild if all parents are back. Otherwise it takes the census of the time before it.
 func (w *Writer) takePostponedCensus() error {
 	m := &w.migration
@@ -250,10 +263,15 @@ const orphanQueries = `SELECT s.name, format('SELECT count(*) FROM main."%w" AS 
 
 // countOrphans returns the orphans that refer to a table, or to any table if its name is empty, by their parents.
 func (w *Writer) countOrphans(parent string) (map[string]orphans, error) {
+	return w.countOrphansIn("", parent)
+}
+
+// countOrphansIn is countOrphans for the rows of the table with a folded name, unless that is empty.
+func (w *Writer) countOrphansIn(child, parent string) (map[string]orphans, error) {
 	type key struct{ child, query, parent string }
 	var keys []key
 	err := w.Preparer.QueryDefinitions(orphanQueries, func(row *sqlite.Stmt) error {
-		if !model.IsInternal(row.ColumnText(2)) {
+		if !model.IsInternal(row.ColumnText(2)) && (child == "" || child == sqltext.FoldName(row.ColumnText(0))) {
 			keys = append(keys, key{row.ColumnText(0), row.ColumnText(1), row.ColumnText(2)})
 		}
 		return nil
