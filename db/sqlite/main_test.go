@@ -30,6 +30,10 @@ func runChild(task string) {
 		if err := runApplication(strings.Fields(argument)); err != nil {
 			fmt.Print(err)
 		}
+	case "registrations":
+		if err := runRegistrations(); err != nil {
+			fmt.Print(err)
+		}
 	case "open":
 		c, err := Open(argument, Options{})
 		if err == nil {

@@ -9,8 +9,9 @@ import (
 
 // SelfTest checks, on private in-memory databases, the undocumented properties of the library on which
 // deterministic execution depends: the clock, the random generator, local time, the reset of the connection's counters,
-// step counts, the schema stamp, statement journals and the state of full-text tables in memory. If it returns an error,
-// the program must not apply entries. The first call takes a few milliseconds, and later ones return its result.
+// step counts, the schema stamp, statement journals, the state of full-text tables in memory and the exclusion of
+// extensions. If it returns an error, the program must not apply entries. The first call takes a few milliseconds, and
+// later ones return its result.
 func (l *Library) SelfTest() error { return l.selfTest() }
 
 func (l *Library) runSelfTest() error {
@@ -37,6 +38,7 @@ func (l *Library) runSelfTest() error {
 		{"statement journal", l.onConn(testJournal)},
 		{"factoring", l.onConn(testFactoring)},
 		{"full-text tables", l.onConn(testFullText)},
+		{"extensions", l.testExtensions},
 		{"fingerprint", func() error { _, err := l.samples(); return err }},
 	} {
 		if err := t.run(); err != nil {
