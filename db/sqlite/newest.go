@@ -43,6 +43,7 @@ var newest = Table{
 		reflect.TypeFor[systemFile](),
 		reflect.TypeFor[lib.TPGroup](), reflect.TypeFor[lib.TPCache1](), reflect.TypeFor[lib.TPgHdr1](),
 		reflect.TypeFor[lib.Tsqlite3_index_orderby](),
+		reflect.TypeFor[lib.TExpr](), reflect.TypeFor[lib.TExprList](), reflect.TypeFor[lib.TExprList_item](),
 	},
 	Constants: []int{
 		lib.SQLITE_SUBTYPE, lib.SQLITE_RESULT_SUBTYPE,
@@ -54,6 +55,8 @@ var newest = Table{
 		lib.SQLITE_EnableQPSG, lib.SQLITE_FUNC_UNSAFE, lib.SQLITE_LegacyAlter, lib.SQLITE_RecTriggers, lib.TABTYP_NORM,
 		lib.TABTYP_VIEW, lib.TABTYP_VTAB, lib.TF_HasVirtual, lib.TF_Shadow, lib.TF_WithoutRowid, lib.VDBE_READY_STATE,
 		lib.VDBE_RUN_STATE,
+		lib.COLFLAG_VIRTUAL, lib.EP_Leaf, lib.EP_TokenOnly, lib.SQLITE_AFF_INTEGER, lib.TF_Strict, lib.TK_CASE, lib.TK_CAST,
+		lib.TK_COLLATE, lib.TK_COLUMN, lib.TK_FUNCTION, lib.TK_UPLUS,
 	},
 	ValueOpcodes: []byte{
 		lib.OP_Function, lib.OP_PureFunc, lib.OP_Concat, lib.OP_Cast, lib.OP_Eq, lib.OP_Ne, lib.OP_Lt, lib.OP_Le, lib.OP_Gt, lib.OP_Ge,

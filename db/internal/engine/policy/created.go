@@ -1,6 +1,8 @@
 package policy
 
 import (
+	"fmt"
+
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/vector"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -39,6 +41,30 @@ func (p *Preparer) CheckVectorIndex(stmt *sqlite.Stmt) error {
 	}
 	if err := vector.CheckIndex(stmt.SQL()); err != nil {
 		return model.NotSupported("this vector index", err.Error())
+	}
+	return nil
+}
+
+// createdIndex identifies a new index.
+type createdIndex struct {
+	name      string
+	temporary bool
+}
+
+// CheckIndexedSubtypes refuses the indexes that the statement has created if one could miss rows, see
+// sqlite.Conn.IndexedSubtype. It permits them while foreign keys are off, as they are in every dump.
+func (p *Preparer) CheckIndexedSubtypes(stmt *sqlite.Stmt) error {
+	f := &p.Analysis
+	if !f.createsIndex || stmt.IsExplain() != 0 || !model.UnambiguousIndexes.In(f.version) || !p.Conn.ForeignKeys() {
+		return nil
+	}
+	for _, index := range f.createdIndexes {
+		if use, found := p.Conn.IndexedSubtype(index.temporary, index.name); found {
+			return model.NotSupported(
+				fmt.Sprintf("an index that passes the column %s as a value to %s()", use.Column, use.Function),
+				fmt.Sprintf("it would miss the rows in which a JSON function has written that column; "+
+					"pass json(%[1]s) for JSON, %[1]s || '' for text, or %[1]s + 0 for a number", use.Column))
+		}
 	}
 	return nil
 }

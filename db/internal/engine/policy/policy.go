@@ -57,6 +57,8 @@ type Analysis struct {
 	IfCopying error
 	// createsIndex reports whether the statement creates an index.
 	createsIndex bool
+	// createdIndexes contains the indexes that it creates, including those of constraints.
+	createdIndexes []createdIndex
 	// createsTrigger reports whether it creates a trigger without the word TEMP.
 	createsTrigger bool
 	// NewStatistics reports whether the statement changes sqlite_stat*, other than ALTER TABLE.
@@ -194,7 +196,10 @@ func (f *Analysis) record(a sqlite.Action) {
 	case sqlite.OpCreateIndex, sqlite.OpCreateTrigger, sqlite.OpCreateView,
 		sqlite.OpCreateTempIndex, sqlite.OpCreateTempTrigger, sqlite.OpCreateTempView:
 		f.Schema = true
-		f.createsIndex = f.createsIndex || a.Op == sqlite.OpCreateIndex || a.Op == sqlite.OpCreateTempIndex
+		if a.Op == sqlite.OpCreateIndex || a.Op == sqlite.OpCreateTempIndex {
+			f.createsIndex = true
+			f.createdIndexes = append(f.createdIndexes, createdIndex{a.Arg1, a.DB == model.TemporarySchema})
+		}
 		f.createsTrigger = f.createsTrigger || a.Op == sqlite.OpCreateTrigger
 		f.CreatesTemporary = f.CreatesTemporary || a.DB == model.TemporarySchema && !isStatistics(a.Arg1)
 	case sqlite.OpCreateVTable:
