@@ -3,15 +3,15 @@ package db
 import (
 	"runtime/debug"
 
-	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
 // Version is the version of this program.
 const Version = "0.10.0"
 
-// Fingerprint returns the execution fingerprint of this program on this machine. Nodes with different fingerprints cannot be in
-// one cluster, because they could compute different results.
-func Fingerprint() [32]byte { return sqlite.Newest.Fingerprint() }
+// Fingerprint returns the execution fingerprint of this program on this machine. Nodes with different fingerprints cannot
+// use the newest execution version in one cluster, because they could compute different results.
+func Fingerprint() [32]byte { return model.ExecutionOf(model.Newest().Execution()).Fingerprint }
 
 // Build returns the prefix of the commit from which this program was built, or "" if it is unknown.
 func Build() string {

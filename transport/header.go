@@ -61,7 +61,8 @@ func (e *Endpoint) checkHeader(h *peerpb.StreamHeader, from raft.ID, incarnation
 	isOurs := func(fingerprint string) bool { return slices.Contains(ours, fingerprint) }
 	if theirs != nil && ours != nil && !slices.ContainsFunc(theirs, isOurs) {
 		return fail("node %d computes execution version %d differently from node %d (fingerprint %.8x, here %.8x): "+
-			"run released programs on both, on the same platform", from, inUse, e.self, theirs[0], ours[0])
+			"all nodes need the same architecture, operating system and modules; remove the node that differs from the "+
+			"others with `rsqld remove`, and join a new one on their platform", from, inUse, e.self, theirs[0], ours[0])
 	}
 	return e.checkEpoch(h.Epoch, from)
 }

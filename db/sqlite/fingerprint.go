@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"strings"
 
 	"github.com/rsqld/rsqld/db/internal/ucd"
 )
@@ -66,6 +67,40 @@ CREATE VIRTUAL TABLE g USING fts5(body, tokenize = 'trigram');
 INSERT INTO g(body) VALUES ('brown'), ('BROWN'), ('browser');
 CREATE VIRTUAL TABLE r USING rtree(id, minx, maxx, miny, maxy);
 INSERT INTO r VALUES (1, 0.1, 0.2, 0.3, 0.7), (2, 0.5, 1e10, -1e-10, 1.1), (3, 0.6, 0.7, 0, 1);`
+
+// roundingCalls have other last bits on linux/arm64 than on linux/amd64, where the fingerprintQueries have equal results.
+// Such arguments are rare: fewer than one in ten thousand. This list is part of the protocol between nodes too.
+var roundingCalls = []string{
+	"ln(339.48)", "ln(5585.24)", "ln(8387.54)",
+	"log2(12.299)", "log2(1002.53)", "log2(1139.73)",
+	"pow(12910.66, 1.7)", "pow(13667.97, 1.7)", "pow(25891.4, 1.7)",
+	"asinh(1138.85)", "asinh(3701.87)", "asinh(5120.27)",
+	"acosh(928.65)", "acosh(1281.72)", "acosh(7270.97)",
+	"log(3, 339.48)", "log(3, 27040.34)", "log(3, 29489.85)",
+}
+
+// Rounding returns a hash of results that tell the architectures apart. Like Fingerprint, it panics where SelfTest
+// returns an error.
+func (l *Library) Rounding() [32]byte {
+	sum, err := l.rounding()
+	if err != nil {
+		panic(err)
+	}
+	return sum
+}
+
+// computeRounding hashes the results of the roundingCalls.
+func (l *Library) computeRounding() (sum [32]byte, err error) {
+	c, err := Open(":memory:", Options{Library: l, Create: true})
+	if err != nil {
+		return sum, fmt.Errorf("computing the execution fingerprint: %w", err)
+	}
+	var results bytes.Buffer
+	if err := errors.Join(c.hashRows(&results, "SELECT "+strings.Join(roundingCalls, ", ")), c.Close()); err != nil {
+		return sum, fmt.Errorf("computing the execution fingerprint: %w", err)
+	}
+	return sha256.Sum256(results.Bytes()), nil
+}
 
 // Fingerprint returns a hash of the SQLite source ID and of the results of a fixed list of queries. Two nodes with
 // different fingerprints could produce different results for the same entry. The list is a sample: nodes with equal

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"runtime"
+	"strconv"
 	"testing"
 
 	"github.com/rsqld/rsqld/db/internal/ucd"
@@ -57,5 +58,40 @@ func TestFingerprintQueriesHaveRows(t *testing.T) {
 			t.Errorf("%s: row %t, error %v", q, row, err)
 		}
 		s.Release()
+	}
+}
+
+// Each of the roundingCalls tells the architectures apart. The results for arm64 come from qemu-aarch64.
+func TestRoundingCalls(t *testing.T) {
+	results := map[string]struct{ amd64, arm64 float64 }{
+		"ln(339.48)":         {5.827415035101477, 5.827415035101476},
+		"ln(5585.24)":        {8.62788268282711, 8.627882682827112},
+		"ln(8387.54)":        {9.034502550270057, 9.034502550270055},
+		"log2(12.299)":       {3.620469113403893, 3.6204691134038933},
+		"log2(1002.53)":      {9.969429693615245, 9.969429693615247},
+		"log2(1139.73)":      {10.154476377651577, 10.154476377651578},
+		"pow(12910.66, 1.7)": {9741197.646185873, 9741197.646185875},
+		"pow(13667.97, 1.7)": {10732399.459179144, 10732399.459179146},
+		"pow(25891.4, 1.7)":  {31795408.437490612, 31795408.43749061},
+		"asinh(1138.85)":     {7.730921633621341, 7.73092163362134},
+		"asinh(3701.87)":     {8.90974057516643, 8.909740575166431},
+		"asinh(5120.27)":     {9.234109641113827, 9.234109641113829},
+		"acosh(928.65)":      {7.526878809301402, 7.526878809301403},
+		"acosh(1281.72)":     {7.849105233270879, 7.84910523327088},
+		"acosh(7270.97)":     {9.584792162492722, 9.584792162492723},
+		"log(3, 339.48)":     {5.304341754784372, 5.304341754784371},
+		"log(3, 27040.34)":   {9.289068772764562, 9.289068772764564},
+		"log(3, 29489.85)":   {9.368001360883687, 9.368001360883689},
+	}
+	c := inMemory(t)
+	for _, call := range roundingCalls {
+		r := results[call]
+		if r.amd64 == r.arm64 {
+			t.Errorf("%s is not known to differ", call)
+		}
+		want, known := map[string]float64{"linux/amd64": r.amd64, "linux/arm64": r.arm64}[Platform]
+		if got, _ := strconv.ParseFloat(ask(t, c, "SELECT format('%!.20g', "+call+")"), 64); known && got != want {
+			t.Errorf("%s is %v instead of %v, so stored data no longer opens: %s", call, got, want, DescribeBuild())
+		}
 	}
 }

@@ -13,7 +13,9 @@ import (
 
 // IEEE 754 fixes the results of arithmetic, sqrt and mod, but not the last bit of other functions. modernc.org/libc has
 // musl's functions on Linux, which differ between amd64 and arm64, and those of Go on other systems. One implementation
-// for all would spoil the indexes that users have stored. This file lets callers see and replace the results instead.
+// for all would spoil the indexes that users have stored, so Fingerprint and Rounding keep such nodes out of one cluster.
+// Different platforms still meet in a restore, and in a cluster whose execution version ignores Rounding. For these
+// cases, this file lets callers see and replace the results.
 
 // Platform names the system and the processor, on which the results of inexact functions depend.
 const Platform = runtime.GOOS + "/" + runtime.GOARCH

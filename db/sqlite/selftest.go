@@ -40,6 +40,7 @@ func (l *Library) runSelfTest() error {
 		{"full-text tables", l.onConn(testFullText)},
 		{"extensions", l.testExtensions},
 		{"fingerprint", func() error { _, err := l.samples(); return err }},
+		{"rounding", func() error { _, err := l.rounding(); return err }},
 	} {
 		if err := t.run(); err != nil {
 			errs = append(errs, fmt.Errorf("sqlite self-test: %s: %w", t.name, err))

@@ -13,8 +13,8 @@ import (
 // maxImage is the maximum compressed size of the image for one architecture, in bytes.
 const maxImage = 30 << 20
 
-// TestFingerprint proves that the programs for linux/amd64 and linux/arm64 compute equal results, so that their nodes can be in
-// one cluster.
+// TestFingerprint proves that the programs for linux/amd64 and linux/arm64 have different fingerprints, which keep their nodes
+// out of one cluster.
 func TestFingerprint(t *testing.T) {
 	fingerprint := func(command ...string) string {
 		out := run(t, command[0], append(command[1:], "version")...)
@@ -26,8 +26,8 @@ func TestFingerprint(t *testing.T) {
 	}
 	amd := fingerprint(released(t, "rsqld_linux_amd64*/rsqld"))
 	arm := fingerprint("qemu-aarch64", released(t, "rsqld_linux_arm64*/rsqld"))
-	if amd != arm {
-		t.Errorf("the fingerprints are %s on linux/amd64 and %s on linux/arm64", amd, arm)
+	if amd == arm {
+		t.Errorf("the fingerprint is %s on both linux/amd64 and linux/arm64", amd)
 	}
 }
 

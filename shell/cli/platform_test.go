@@ -56,6 +56,7 @@ func TestArchiveOfOtherPlatform(t *testing.T) {
 		version        uint32
 		value, refusal string
 	}{
+		{11, "sin(2)", ""}, {11, "exp(2)", "calls exp()"},
 		{7, "sqrt(2)", ""}, {7, "sin(2)", ""}, {7, "exp(2)", "calls exp()"},
 		{6, "sqrt(2)", ""}, {6, "exp(2)", "calls exp()"},
 	} {

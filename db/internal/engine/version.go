@@ -38,8 +38,8 @@ func (c *Config) version(x model.Execution) (model.Version, error) {
 		return model.ForeignVariant(c.Versions[i], x), nil
 	}
 	return newest, fmt.Errorf("%w: it computes version %d differently from the program that wrote the data; %s; "+
-		"use the platform and the modules of that program, or make a backup with it and restore that in a new cluster",
-		model.ErrVersion, x.Version, sqlite.DescribeBuild())
+		"start the node on the platform of that program: %s",
+		model.ErrVersion, x.Version, sqlite.DescribeBuild(), model.PlatformAdvice(x.Version))
 }
 
 // HasOtherFingerprint reports whether only Config.AnyPlatform lets a Set execute the entries of its cluster.

@@ -3,14 +3,17 @@
 package process
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
 // exactExpressions must have equal results on all processors. x and y are random numbers of many magnitudes.
@@ -23,8 +26,8 @@ var exactExpressions = []string{
 	"geopoly_area(geopoly_regular(x, y, 2, 7))",
 }
 
-// TestArm64 compares amd64 with arm64 under qemu-user. Only inexact functions may differ, and the result chain must
-// notice when they do.
+// TestArm64 compares amd64 with arm64 under qemu-user. Only inexact functions may differ. From execution version 11 the
+// architectures share no cluster, and before it the result chain must notice a difference.
 func TestArm64(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "rsqld")
 	build := exec.Command("go", "build", "-o", program, "github.com/rsqld/rsqld")
@@ -36,11 +39,28 @@ func TestArm64(t *testing.T) {
 	first := New(t, "n1", "--archive", store).Start()
 	second, arm := New(t, "n2", "--archive", store).Joins(first, first).Start(), New(t, "arm").Joins(first, first)
 	arm.program, arm.wrapper = program, []string{"qemu-aarch64"}
-	AwaitVoters(t, 3, first, second, arm.Start())
 	onArm := func(args ...string) (string, error) {
-		out, err := exec.Command("qemu-aarch64", append([]string{program}, args...)...).CombinedOutput()
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+		defer cancel()
+		out, err := exec.CommandContext(ctx, "qemu-aarch64", append([]string{program}, args...)...).CombinedOutput()
 		return string(out), err
 	}
+	refusedOnArm := func(says string, args ...string) {
+		t.Helper()
+		if out, err := onArm(args...); err == nil || !strings.Contains(out, says) {
+			t.Errorf("%s on arm64 returns %v, want an error with %q: %s", args, err, says, out)
+		}
+	}
+
+	const wayOut = "return to version 10 with `rsqld upgrade --back`"
+	refusedOnArm(wayOut, "start", "--data", t.TempDir(), "--listen", launch.Address(t), "--join", first.Address,
+		"--token", "@"+filepath.Join(first.Data, "join-token"))
+	second.Stop()
+	refusedOnArm(wayOut, "start", "--data", second.Data, "--listen", second.Address)
+	second.Start()
+	first.eventuallyUpgrade([]string{"upgrade", "back"})
+	AwaitVoters(t, 3, first, second, arm.Start())
+	first.refuses("replace the nodes of one architecture", "upgrade")
 
 	first.Exec(fmt.Sprintf(`create table number as
 		with recursive n(i) as (select %d union all select (i * 1103515245 + 12345) %% 2147483648 from n limit 3000)
@@ -64,14 +84,26 @@ func TestArm64(t *testing.T) {
 	want := first.Value("select v from t")
 	arm.EventuallyValue(want, "select v from t")
 	archivedBy(t, first, store)
-	out, err := onArm("archive", "verify", store)
-	if err == nil || !strings.Contains(out, "which linux/arm64 may round differently than linux/amd64") {
-		t.Errorf("the replay on arm64 returns %v: %s", err, out)
+	const otherResult = "which linux/arm64 may round differently than linux/amd64"
+	refusedOnArm(otherResult, "archive", "verify", store)
+
+	// At version 11, the commands of arm64 still work with the archive and the backups of amd64.
+	operator{t}.at(first, "remove", arm.Name)
+	first.eventuallyUpgrade([]string{"upgrade"})
+	operator{t}.at(first, "archive", "snapshot")
+	first.Exec("insert into result values (ln(2))")
+	archivedBy(t, first, store)
+	restored := filepath.Join(t.TempDir(), "restored.db")
+	if out, err := onArm("archive", "restore", store, "-o", restored); err != nil {
+		t.Errorf("the restore of the archive on arm64 returns %v: %s", err, out)
 	}
+	first.Exec("insert into result values (" + differing + ")")
+	archivedBy(t, first, store)
+	refusedOnArm(otherResult, "archive", "restore", store, "-o", restored+"2")
 
 	backup := filepath.Join(t.TempDir(), "backup.db")
 	operator{t}.at(first, "backup", backup)
-	out, err = onArm("restore", "--yes", backup, "--addr", first.Address, "--cred", AdminOf(first))
+	out, err := onArm("restore", "--yes", backup, "--addr", first.Address, "--cred", AdminOf(first))
 	t.Log(out)
 	harness.Must(t, err)
 }

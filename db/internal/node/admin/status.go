@@ -48,7 +48,8 @@ func (c *caller) status(context.Context, raft.Term, []string) (*session.Table, *
 	if v, err := ad.engine.VersionInUse(); err == nil { // otherwise the node computes nothing, and says so
 		add("arithmetic", v.Library.Arithmetic())
 	}
-	addUnbound("upgrade", ad.upgrader.Warning())
+	upgrade, _ := ad.upgrader.Warning()
+	addUnbound("upgrade", upgrade)
 	add("applied", c.shownIndex(uint64(ad.replica.Applied())))
 	add("data_age", ad.progress.DataAge())
 	add("voters", len(status.Raft.Configuration.Voters))

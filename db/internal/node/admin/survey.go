@@ -95,8 +95,7 @@ func (ad *Admin) clusterWarnings() []control.Warning {
 		ad.incidents.List.Warnings(),
 		survey.Time.Warn(ad.clock.Warning(), "check the clocks with `rsqld time` first"),
 		survey.Leaders.Warn(ad.members.LeadersWarning(), "name only voters"),
-		survey.Upgrade.Warn(ad.upgrader.Warning(),
-			"upgrade any remaining node; if the cluster does not switch by itself, run `rsqld upgrade`"))
+		survey.Upgrade.Warn(ad.upgrader.Warning()))
 }
 
 // localWarnings runs the health checks that are cheap enough for a probe: they ask no member and open no database.

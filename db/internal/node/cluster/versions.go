@@ -3,6 +3,8 @@ package cluster
 import (
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -31,4 +33,11 @@ func (vs Versions) Number(number uint32) (v model.Version, exists bool) {
 		return v, false
 	}
 	return vs[i], true
+}
+
+// ComputesDifferently reports whether the execution versions of a program contain the version of x, but only with other
+// fingerprints.
+func ComputesDifferently(executions []*sqlpb.Execution, x *sqlpb.Execution) bool {
+	return slices.ContainsFunc(executions, func(e *sqlpb.Execution) bool { return e.Version == x.Version }) &&
+		!slices.ContainsFunc(executions, func(e *sqlpb.Execution) bool { return proto.Equal(e, x) })
 }

@@ -152,7 +152,12 @@ func (mg *Manager) checkRequest(request *joinpb.JoinRequest) error {
 	if request.Version > join.Version {
 		return fmt.Errorf("the joining node uses version %d of the join protocol, but this cluster supports version %d: use an older rsqld", request.Version, join.Version)
 	}
-	if inUse := mg.upgrader.ExecutionInUse(); !slices.ContainsFunc(request.Executions, func(x *sqlpb.Execution) bool { return proto.Equal(x, inUse) }) {
+	inUse := mg.upgrader.ExecutionInUse()
+	if cluster.ComputesDifferently(request.Executions, inUse) {
+		return fmt.Errorf("the joining node computes execution version %d differently from this cluster, which runs on %s/%s: %s",
+			inUse.Version, runtime.GOOS, runtime.GOARCH, model.PlatformAdvice(inUse.Version))
+	}
+	if !slices.ContainsFunc(request.Executions, func(x *sqlpb.Execution) bool { return proto.Equal(x, inUse) }) {
 		return fmt.Errorf("the joining node cannot execute version %d, which this cluster uses: "+
 			"run the rsqld of the other nodes, on their platform (%s/%s)", inUse.Version, runtime.GOOS, runtime.GOARCH)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/internal/node/task"
+	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/transport"
@@ -119,21 +120,59 @@ func (ug *Upgrader) lackingVersion(members []cluster.Member, v model.Version) []
 // membersWithout returns the members whose programs contain no execution version for which has returns true.
 func (ug *Upgrader) membersWithout(members []cluster.Member, has func(*sqlpb.Execution) bool) (names []string) {
 	for _, m := range members {
-		executions := ug.versions.Executions()
-		if m.ID != ug.self.Node {
-			executions = ug.endpoint.Executions(m.ID)
-		}
-		if !slices.ContainsFunc(executions, has) {
+		if !slices.ContainsFunc(ug.executionsOf(m.ID), has) {
 			names = append(names, fmt.Sprintf("node %d", m.ID))
 		}
 	}
 	return names
 }
 
-// Warning describes an upgrade that is not finished, or returns "". It is also correct on a node whose program does not
-// contain the next version.
-func (ug *Upgrader) Warning() string {
+// executionsOf returns the execution versions of a member's program, or nil if the member is not connected.
+func (ug *Upgrader) executionsOf(id raft.ID) []*sqlpb.Execution {
+	if id == ug.self.Node {
+		return ug.versions.Executions()
+	}
+	return ug.endpoint.Executions(id)
+}
+
+// platformRemedy is the way out for a cluster whose members compute the next version differently.
+const platformRemedy = "replace the nodes of one architecture by nodes of the other; `rsqld version` prints the " +
+	"architecture of a node, and its fingerprint, which must be equal on all"
+
+// disagreement names the members that contain a version and compute it differently from this node, or returns "". The
+// change to that version would exclude them from the cluster.
+func (ug *Upgrader) disagreement(number uint32) string {
+	v, exists := ug.variant(number)
+	if !exists {
+		return ""
+	}
+	own := v.Execution()
+	var names []string
+	for _, m := range ug.cluster.Members() {
+		if cluster.ComputesDifferently(ug.executionsOf(m.ID), own) {
+			names = append(names, fmt.Sprintf("node %d", m.ID))
+		}
+	}
+	if names == nil {
+		return ""
+	}
+	return fmt.Sprintf("the cluster stays at execution version %d, because version %d needs one architecture on all nodes, "+
+		"and has other results on %s than on node %d (%s)",
+		ug.engine.Execution(), number, strings.Join(names, ", "), ug.self.Node, sqlite.Platform)
+}
+
+// Warning describes an upgrade that is not finished, and what to do, or returns "". It is also correct on a node whose
+// program does not contain the next version.
+func (ug *Upgrader) Warning() (text, remedy string) {
 	next := ug.engine.Execution() + 1
+	if text := ug.disagreement(next); text != "" {
+		return "upgrade: " + text, platformRemedy
+	}
+	return ug.progress(next), "upgrade any remaining node; if the cluster does not switch by itself, run `rsqld upgrade`"
+}
+
+// progress tells how many members contain the next version, or returns "" if none does.
+func (ug *Upgrader) progress(next uint32) string {
 	without := ug.membersWithout(ug.cluster.Members(), func(x *sqlpb.Execution) bool { return x.Version == next })
 	all := len(ug.cluster.Members())
 	switch {
@@ -148,18 +187,15 @@ func (ug *Upgrader) Warning() string {
 // ProgramVersion returns the version of a member's program. During an upgrade it includes the newest execution version that
 // the program contains.
 func (ug *Upgrader) ProgramVersion(id raft.ID, version string) string {
-	executions := ug.versions.Executions()
-	if id != ug.self.Node {
-		executions = ug.endpoint.Executions(id)
-	}
-	if len(executions) == 0 || ug.Warning() == "" {
+	executions := ug.executionsOf(id)
+	if len(executions) == 0 || ug.progress(ug.engine.Execution()+1) == "" {
 		return version
 	}
 	return fmt.Sprintf("%v+%d", version, executions[len(executions)-1].Version)
 }
 
 // Change changes to the next execution version, or back to the previous one, and returns it. It does not wait for
-// absent learners: one that returns with the wrong program applies nothing, and says so.
+// absent learners: one that returns with the wrong program or architecture applies nothing, and says so.
 func (ug *Upgrader) Change(ctx context.Context, term raft.Term, back bool) (model.Version, *fault.Error) {
 	inUse := ug.engine.Execution()
 	target := inUse + 1
@@ -167,6 +203,9 @@ func (ug *Upgrader) Change(ctx context.Context, term raft.Term, back bool) (mode
 		target = inUse - 1
 	}
 	v, exists := ug.variant(target)
+	if text := ug.disagreement(target); text != "" {
+		return v, fault.Protocol("%s: %s", text, platformRemedy)
+	}
 	present := slices.DeleteFunc(ug.cluster.Members(), func(m cluster.Member) bool {
 		return ug.cluster.IsAbsentLearner(m.ID)
 	})
@@ -206,6 +245,9 @@ func (ug *Upgrader) setExecution(ctx context.Context, term raft.Term, v model.Ve
 		if failed := ug.checkSchemas(ctx, v); failed != nil {
 			return failed
 		}
+	}
+	if text := ug.disagreement(v.Number); text != "" { // a node may have joined during the wait
+		return fault.Protocol("%s: %s", text, platformRemedy)
 	}
 	_, failed = fault.Succeeded(ug.stores.Submit(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetExecution{
 		SetExecution: &commandpb.SetExecution{Execution: v.Execution()}}}))
