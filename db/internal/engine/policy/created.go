@@ -52,7 +52,8 @@ type createdIndex struct {
 }
 
 // CheckIndexedSubtypes refuses the indexes that the statement has created if one could miss rows, see
-// sqlite.Conn.IndexedSubtype. It permits them while foreign keys are off, as they are in every dump.
+// sqlite.Conn.IndexedSubtype. It permits them while foreign keys are off, as they are in the dumps of
+// rsqld and sqlite3.
 func (p *Preparer) CheckIndexedSubtypes(stmt *sqlite.Stmt) error {
 	f := &p.Analysis
 	if !f.createsIndex || stmt.IsExplain() != 0 || !model.UnambiguousIndexes.In(f.version) || !p.Conn.ForeignKeys() {
@@ -63,7 +64,8 @@ func (p *Preparer) CheckIndexedSubtypes(stmt *sqlite.Stmt) error {
 			return model.NotSupported(
 				fmt.Sprintf("an index that passes the column %s as a value to %s()", use.Column, use.Function),
 				fmt.Sprintf("it would miss the rows in which a JSON function has written that column; "+
-					"pass json(%[1]s) for JSON, %[1]s || '' for text, or %[1]s + 0 for a number", use.Column))
+					"pass json(%[1]s) for JSON, %[1]s || '' for text, or %[1]s + 0 for a number; "+
+					"to load a dump as it is, run PRAGMA foreign_keys=OFF first", use.Column))
 		}
 	}
 	return nil
