@@ -81,10 +81,12 @@ func TestWrongIndexOnAllNodes(t *testing.T) {
 }
 
 // SQLite computes the entry of an index from JSON while it stores a text (docs/recovery.md). All nodes get the same wrong index,
-// and REINDEX repairs it. The expression that the manual advises gives a correct one.
+// and REINDEX repairs it. The expression that the manual advises gives a correct one. Only a session without foreign keys,
+// such as that of a dump, can create the wrong one.
 func TestIndexOfStoredJSON(t *testing.T) {
 	simulate(t, whole.Options{}, func(t *testing.T, c *whole.Cluster) {
-		c.Leader().Exec(`create table t(id integer primary key, b); create index wrong on t(json_quote(b));
+		c.Leader().Exec(`create table t(id integer primary key, b);
+			pragma foreign_keys=off; create index wrong on t(json_quote(b)); pragma foreign_keys=on;
 			create table u(a); create index advised on u(json_quote(a || ''));
 			insert into t values(1, 'x'); update t set b = json_quote(b); insert into u values('x'); update u set a = json_quote(a)`)
 		sameContent(c)

@@ -24,7 +24,8 @@ const liveBound = 8 * time.Second
 
 // After wrongIndex, failingWrite meets an index that disagrees with its table on all nodes (docs/recovery.md).
 const (
-	wrongIndex = `create table j(id integer primary key, a); create index ji on j(a) where length(json_array(a)) > 5;
+	wrongIndex = `create table j(id integer primary key, a);
+		pragma foreign_keys=off; create index ji on j(a) where length(json_array(a)) > 5; pragma foreign_keys=on;
 		insert into j values(1, json('[1]'))`
 	failingWrite = "delete from j where id = 1"
 )
