@@ -21,13 +21,13 @@ func TestSessionDefaults(t *testing.T) {
 		const like, quoted = "x'61' like 'a'", `delete from t where "absent" is null`
 		probe := in(database, "create table if not exists t(a)", "select "+like, "pragma like_blobs",
 			"insert into t values("+like+") returning a", "pragma recursive_triggers",
-			"pragma like_blobs=off", "select "+like)
-		if !isChanged {
-			probe.expect(t, 0, "0\n0\n0\n0\n0\n", "")
+			"pragma like_blobs=on", "select "+like)
+		if isChanged {
+			probe.expect(t, 0, "0\n0\n0\n1\n1\n", "")
 			in(database, `select "absent"`, quoted).expect(t, 0, "absent\n", "")
 			return
 		}
-		probe.expect(t, 0, "1\n1\n1\n1\n0\n", "")
+		probe.expect(t, 0, "1\n1\n1\n0\n1\n", "")
 		in(database, `select "absent"`).expect(t, 1, "", "no such column")
 		in(database, "begin", quoted).expect(t, 1, "", "no such column")
 	}
@@ -35,7 +35,7 @@ func TestSessionDefaults(t *testing.T) {
 	expect("shop", false)
 	o.fails("set sql.transactions.shop=on", 1, "exclusive")
 	o.must("set sql.foreign_keys.shop=off sql.long_jobs.shop=off sql.transactions.shop=always-concurrent " +
-		"sql.recursive_triggers.shop=on sql.like_blobs.shop=on sql.quoted_strings.shop=off")
+		"sql.recursive_triggers.shop=on sql.like_blobs.shop=off sql.quoted_strings.shop=on")
 	expect("shop", true)
 	expect("default", false)
 
@@ -47,8 +47,8 @@ func TestSessionDefaults(t *testing.T) {
 	o.must("database create fork")
 	expect("fork", false)
 
-	o.must("set sql.recursive_triggers=on sql.like_blobs=on sql.quoted_strings=off " +
-		"sql.recursive_triggers.default=off sql.like_blobs.default=off sql.quoted_strings.default=on")
+	o.must("set sql.recursive_triggers=on sql.like_blobs=off sql.quoted_strings=on " +
+		"sql.recursive_triggers.default=off sql.like_blobs.default=on sql.quoted_strings.default=schema")
 	expect("fork", true)
 	expect("default", false)
 }
