@@ -3,7 +3,6 @@ package sqlite
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"slices"
 	"unsafe"
 
@@ -27,9 +26,9 @@ func (l *like) allowRanges(on bool) {
 	}
 }
 
-// mayUseRanges reports whether a new statement calls LIKE or GLOB with a pattern that may have a prefix, and uses only
-// ordinary tables. Virtual tables compile statements of their own, and those that use the schema table cannot simply be
-// compiled twice.
+// mayUseRanges reports whether a new statement calls LIKE or GLOB with a pattern that may have a prefix, and can be
+// compiled with ranges. A virtual table that compiles SQL of a user would get unchecked ones, and a statement that uses
+// the schema table cannot simply be compiled twice.
 func (s *Stmt) mayUseRanges() (calls bool) {
 	codes := &s.c.lib.Extended.Opcodes
 	const schemaRoot = 1
@@ -39,7 +38,9 @@ func (s *Stmt) mayUseRanges() (calls bool) {
 		for _, op := range program {
 			switch op.opcode {
 			case codes.VOpen, codes.VUpdate:
-				return false
+				if s.c.like.optional || s.c.readsUserSQL(op.p4) {
+					return false
+				}
 			case codes.OpenRead, codes.OpenWrite:
 				if op.p2 == schemaRoot {
 					return false
@@ -63,8 +64,7 @@ func (c *Conn) hasNoCaseIndex(roots []int32) bool {
 	isNoCase := func(collation uintptr) bool { return bytes.EqualFold(terminated(collation), []byte("nocase")) }
 	for t := range tablesOf(c.schema(0)) {
 		isUsed, has := slices.Contains(roots, int32(t.Ftnum)), false
-		for p := t.FpIndex; p != 0; p = at[lib.TIndex](p).FpNext {
-			x := at[lib.TIndex](p)
+		for x := range indexesOf(t) {
 			isUsed = isUsed || slices.Contains(roots, int32(x.Ftnum))
 			has = has || slices.ContainsFunc(unsafe.Slice(at[uintptr](x.FazColl), x.FnColumn), isNoCase)
 		}
@@ -129,20 +129,22 @@ func (s *Stmt) hasUsableRanges() (usable bool, err error) {
 		return false, err
 	}
 	defer plan.finalize()
-	programs := slices.Collect(plan.programs())
-	for _, trigger := range programs[1:] {
-		if len(s.c.lib.Extended.Opcodes.textRanges(trigger)) > 0 {
-			return false, nil // the statement could store a blob before its trigger runs
-		}
+	codes, programs := &s.c.lib.Extended.Opcodes, slices.Collect(plan.programs())
+	hasRanges := func(program []operation) bool { return len(codes.textRanges(program, false)) > 0 }
+	if s.c.like.optional && slices.ContainsFunc(programs[1:], hasRanges) {
+		return false, nil
 	}
-	for _, r := range s.c.lib.Extended.Opcodes.textRanges(programs[0]) {
-		// SQLite ends the main search before it changes that index, but a subquery can run afterwards.
-		if s.c.lib.Extended.Opcodes.insertsInto(programs, r.root) && mayHaveSubquery(s.SQL()) {
-			return false, nil
-		}
-		usable, err = s.c.lacksBlobs(r)
-		if !usable || err != nil {
-			return false, err
+	for i, program := range programs {
+		for _, r := range codes.textRanges(program, !s.c.like.optional) {
+			// The statement could store a blob before it searches. SQLite ends the main search before it changes that
+			// index, but a subquery or a trigger can run afterwards.
+			if codes.insertsInto(programs, r.root) && (i > 0 || mayHaveSubquery(s.SQL())) {
+				return false, nil
+			}
+			usable, err = s.lacksBlobs(r)
+			if !usable || err != nil {
+				return false, err
+			}
 		}
 	}
 	return usable, nil
@@ -178,7 +180,7 @@ func mayHaveSubquery(sql string) bool {
 
 // explained returns a copy of the statement that has the program for its arguments, and does not execute it.
 func (s *Stmt) explained() (*Stmt, error) {
-	c, arguments := s.c, *s.c.lib.Extended.Arguments.of(s.handle)
+	c := s.c
 	plan, err := c.bound(s.SQL())
 	if err != nil {
 		return nil, err
@@ -186,8 +188,8 @@ func (s *Stmt) explained() (*Stmt, error) {
 	outer := c.authorizer.enter(true)
 	rc := c.lib.Extended.StmtExplain(c.tls, plan.handle, 1)
 	c.authorizer.leave(outer)
-	for i := int32(0); i < int32(s.ParamCount()) && rc == lib.SQLITE_OK; i++ {
-		rc = c.lib.Extended.BindValue(c.tls, plan.handle, i+1, arguments+uintptr(i)*unsafe.Sizeof(lib.TMem{}))
+	if rc == lib.SQLITE_OK {
+		rc = s.lendArguments(plan)
 	}
 	if rc != lib.SQLITE_OK {
 		return nil, errors.Join(c.failure(rc), plan.Finalize())
@@ -198,63 +200,11 @@ func (s *Stmt) explained() (*Stmt, error) {
 	return plan, nil
 }
 
-// A textRange is a search in one column of an index. root is 0 unless the index is stored in the main database.
-type textRange struct{ root, column int32 }
-
-// textRanges returns the searches that end at a constant text, as those for a prefix do: after the seek, that text
-// replaces the last part of the key.
-func (codes *Opcodes) textRanges(program []operation) (ranges []textRange) {
-	roots := make(map[int32]int32)     // by cursor
-	seeks := make(map[int32]textRange) // by the register with the last part of the key
-	for i := range program {
-		switch op := &program[i]; op.opcode {
-		case codes.OpenRead, codes.OpenWrite, codes.ReopenIdx:
-			delete(roots, op.p1)
-			if op.p3 == 0 {
-				roots[op.p1] = op.p2
-			}
-		case codes.SeekGE, codes.SeekGT, codes.SeekLE, codes.SeekLT:
-			if op.p4type == lib.P4_INT32 {
-				last := *(*int32)(unsafe.Pointer(&op.p4)) - 1
-				seeks[op.p3+last] = textRange{roots[op.p1], last}
-			}
-		case codes.String8:
-			if r, ends := seeks[op.p2]; ends {
-				ranges = append(ranges, r)
-			}
-		}
+// lendArguments binds the arguments of the statement to the parameters of another one with the same numbers.
+func (s *Stmt) lendArguments(to *Stmt) (rc int32) {
+	c, arguments := s.c, *s.c.lib.Extended.Arguments.of(s.handle)
+	for i := 0; i < to.ParamCount() && rc == lib.SQLITE_OK; i++ {
+		rc = c.lib.Extended.BindValue(c.tls, to.handle, int32(i+1), arguments+uintptr(i)*unsafe.Sizeof(lib.TMem{}))
 	}
-	return ranges
-}
-
-// lacksBlobs reports whether the column of a range is known to contain no blob. Blobs sort last, so one lookup in an
-// index that begins with this column tells.
-func (c *Conn) lacksBlobs(r textRange) (bool, error) {
-	var searched *lib.TIndex
-	for t := range tablesOf(c.schema(0)) {
-		for p := t.FpIndex; p != 0; p = at[lib.TIndex](p).FpNext {
-			if x := at[lib.TIndex](p); r.root != 0 && x.Ftnum == uint32(r.root) {
-				searched = x
-			}
-		}
-	}
-	if searched == nil {
-		return false, nil
-	}
-	table := at[lib.TTable](searched.FpTable)
-	column := unsafe.Slice(at[int16](searched.FaiColumn), searched.FnColumn)[r.column] // negative for an expression
-	for p := table.FpIndex; p != 0 && column >= 0; p = at[lib.TIndex](p).FpNext {
-		x := at[lib.TIndex](p)
-		if *at[int16](x.FaiColumn) != column || x.FpPartIdxWhere != 0 {
-			continue
-		}
-		name := func(p uintptr) string { return sqltext.QuoteName(goString(p)) }
-		columns := unsafe.Slice(at[lib.TColumn](table.FaCol), table.FnCol)
-		lookup := fmt.Sprintf("SELECT 1 FROM main.%s INDEXED BY %s WHERE %s COLLATE %s >= x'' LIMIT 1",
-			name(table.FzName), name(x.FzName), name(columns[column].FzCnName), name(*at[uintptr](x.FazColl)))
-		lacks := true
-		err := c.eachRow(lookup, func(*Stmt) { lacks = false })
-		return lacks, err
-	}
-	return false, nil
+	return rc
 }

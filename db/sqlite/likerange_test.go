@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,7 +11,9 @@ import (
 func TestLikeRanges(t *testing.T) {
 	for _, test := range []struct {
 		schema, search string
-		scans          bool
+		// column is searched instead of a. It has the same values, but not the index of the primary key.
+		column string
+		scans  bool
 	}{
 		{schema: "; CREATE INDEX i ON t(a COLLATE NOCASE)", search: "@ LIKE ?1"},
 		{schema: "; CREATE INDEX i ON t(a DESC)", search: "@ GLOB 'ab*' AND ?1 NOTNULL ORDER BY a"},
@@ -18,10 +21,17 @@ func TestLikeRanges(t *testing.T) {
 		{schema: "; CREATE INDEX i ON t(b, a COLLATE NOCASE)", search: "b = 1 AND @ LIKE ?1"},
 		{schema: "WITHOUT ROWID", search: "@ GLOB 'ab*' AND ?1 NOTNULL"},
 		{schema: "", search: "a IN (SELECT a FROM t WHERE @ GLOB 'ab*' AND b = 1 OR a = ?1)"},
-		{schema: "; CREATE INDEX i ON t(ifnull(a, 0) COLLATE NOCASE)", search: "ifnull(@, 0) LIKE ?1", scans: true},
+		{schema: "; CREATE INDEX i ON t(ifnull(a, 0) COLLATE NOCASE)", search: "ifnull(@, 0) LIKE ?1"},
+		{schema: "; CREATE INDEX i ON t(c COLLATE NOCASE) WHERE b > 0", search: "b > 0 AND @ LIKE ?1", column: "c"},
+		{schema: "; CREATE INDEX i ON t(b, c COLLATE NOCASE)", search: "b = 1 AND @ LIKE ?1", column: "c"},
+		{schema: "; CREATE INDEX i ON t(b, c)", search: "b = ?2 AND @ GLOB 'ab*'", column: "c"},
+		{schema: "; CREATE INDEX i ON t(d, b DESC, c DESC)", search: "d IS NULL AND b = '1' AND @ GLOB 'ab*' AND ?1 NOTNULL", column: "c"},
+		{schema: "; CREATE INDEX i ON t(b, c)", search: "b IN (1, 2) AND @ GLOB 'ab*' AND ?1 NOTNULL", column: "c", scans: true},
+		{schema: "; CREATE INDEX i ON t(a COLLATE NOCASE)", search: "@ LIKE ?1 AND b IN (SELECT value FROM json_each('[1]'))"},
+		{schema: "", search: "a > ?1 AND @ GLOB 'ab*' ORDER BY a DESC"},
 	} {
 		c := mustOpen(t, ":memory:", Options{Create: true, BoundedText: true, LikeRanges: true})
-		mustExec(t, c, "CREATE TABLE t(a TEXT PRIMARY KEY, b DEFAULT 1) "+test.schema+`;
+		mustExec(t, c, "CREATE TABLE t(a TEXT PRIMARY KEY, b INT DEFAULT 1, c TEXT AS (a) STORED, d) "+test.schema+`;
 			WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1000)
 			INSERT INTO t(a) SELECT 'x' || i FROM n UNION VALUES ('abc'), ('ABD')`)
 		c.SetSwitches(LikeBlobs, false)
@@ -30,17 +40,21 @@ func TestLikeRanges(t *testing.T) {
 			if err == nil {
 				err = s.Bind(1, Value{Type: Text, Bytes: []byte("ab%")})
 			}
+			if err == nil && s.ParamCount() > 1 {
+				err = s.Bind(2, Value{Type: Text, Bytes: []byte("1")})
+			}
 			if err != nil {
 				t.Fatal(err)
 			}
 			return s
 		}
-		kept, truth := prepare("a"), prepare("CAST(a AS TEXT)")
+		column := cmp.Or(test.column, "a")
+		kept, truth := prepare(column), prepare("CAST(a AS TEXT)")
 		for i, change := range []string{
 			"SELECT 1", "INSERT INTO t(a) VALUES (x'616263'), (x'4142'), (x'5a')", "DELETE FROM t WHERE a >= x''",
 		} {
 			mustExec(t, c, change)
-			cached := prepare("a")
+			cached := prepare(column)
 			want, _ := rowSet(t, truth)
 			for _, s := range []*Stmt{kept, cached} {
 				got, steps := rowSet(t, s)
@@ -128,6 +142,34 @@ func TestRefusedInsertKeepsLastRowID(t *testing.T) {
 			INSERT INTO p VALUES (7)`)
 		if err := run(c, "INSERT INTO c VALUES (99)"); err == nil || c.LastInsertRowID() != want {
 			t.Errorf("the last rowid is %d after %v, want %d", c.LastInsertRowID(), err, want)
+		}
+	}
+}
+
+// A write keeps the range of its trigger, and its own beside a full-text table, unless the column has a blob.
+func TestLikeRangesInWrites(t *testing.T) {
+	c := mustOpen(t, ":memory:", Options{Create: true, BoundedText: true, LikeRanges: true})
+	mustExec(t, c, `CREATE TABLE t(a TEXT UNIQUE, n DEFAULT 0); CREATE VIRTUAL TABLE f USING fts5(a); CREATE TABLE u(n);
+		WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1000) INSERT INTO t(a) SELECT 'x' || i FROM n;
+		CREATE TRIGGER marks AFTER INSERT ON u BEGIN UPDATE t SET n = new.n WHERE a GLOB 'ab*'; END;
+		CREATE TRIGGER feeds AFTER UPDATE ON t BEGIN INSERT INTO f VALUES (new.a); END`)
+	c.SetSwitches(LikeBlobs, false)
+	prepare := func(sql string) *Stmt {
+		s, _, err := c.Prepare(sql)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	for i, value := range []string{"'abc'", "x'6162'"} {
+		mustExec(t, c, "INSERT INTO t(a) VALUES ("+value+")")
+		for _, sql := range []string{"INSERT INTO u VALUES (1)", "UPDATE t SET n = 1 WHERE a GLOB 'ab*'"} {
+			mustExec(t, c, "UPDATE t SET n = 0 WHERE n")
+			_, steps := rowSet(t, prepare(sql))
+			marked, _ := rowSet(t, prepare("SELECT sum(n) FROM t"))
+			if marked != fmt.Sprintf("map[%d:1]", i+1) || (steps > 1000) != (i == 1) {
+				t.Errorf("with %s, %s marks %s in %d steps", value, sql, marked, steps)
+			}
 		}
 	}
 }

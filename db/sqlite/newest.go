@@ -56,7 +56,7 @@ var newest = Table{
 		lib.TABTYP_VIEW, lib.TABTYP_VTAB, lib.TF_HasVirtual, lib.TF_Shadow, lib.TF_WithoutRowid, lib.VDBE_READY_STATE,
 		lib.VDBE_RUN_STATE,
 		lib.COLFLAG_VIRTUAL, lib.EP_Leaf, lib.EP_TokenOnly, lib.SQLITE_AFF_INTEGER, lib.TF_Strict, lib.TK_CASE, lib.TK_CAST,
-		lib.TK_COLLATE, lib.TK_COLUMN, lib.TK_FUNCTION, lib.TK_UPLUS,
+		lib.TK_COLLATE, lib.TK_COLUMN, lib.TK_FUNCTION, lib.TK_UPLUS, lib.OPFLAG_SEEKEQ,
 	},
 	ValueOpcodes: []byte{
 		lib.OP_Function, lib.OP_PureFunc, lib.OP_Concat, lib.OP_Cast, lib.OP_Eq, lib.OP_Ne, lib.OP_Lt, lib.OP_Le, lib.OP_Gt, lib.OP_Ge,
@@ -86,7 +86,8 @@ var newest = Table{
 			String: lib.OP_String, String8: lib.OP_String8, VOpen: lib.OP_VOpen, VUpdate: lib.OP_VUpdate,
 			Variable: lib.OP_Variable, Destroy: lib.OP_Destroy, FkCounter: lib.OP_FkCounter, Next: lib.OP_Next,
 			Prev: lib.OP_Prev, Transaction: lib.OP_Transaction, Delete: lib.OP_Delete, IdxDelete: lib.OP_IdxDelete,
-			Insert: lib.OP_Insert, TypeCheck: lib.OP_TypeCheck,
+			Insert: lib.OP_Insert, TypeCheck: lib.OP_TypeCheck, Affinity: lib.OP_Affinity, IsNull: lib.OP_IsNull,
+			Null: lib.OP_Null,
 		},
 		Private: Private{
 			LogFlags: FieldOf(&walState, &walState.FreadOnly), ReadOnlyLog: lib.WAL_RDONLY,

@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	lib "modernc.org/sqlite/lib"
@@ -28,11 +29,13 @@ func (c *Conn) compileStrictly(sql string, flags uint32) (s *Stmt, tail string, 
 	c.setFlag(lib.SQLITE_DqsDML, false)
 	s, tail, err = c.compile(sql, false, flags)
 	c.setFlag(lib.SQLITE_DqsDML, true)
-	if name := unknownColumn(err); name != "" { // it may be that of a view or a trigger
-		if own := c.checkQuotes(sql); own == nil {
+	if first, name := unknownColumn(err); first != nil { // it may be that of a view or a trigger
+		err = c.checkQuotes(sql)
+		if own, ownName := unknownColumn(err); own != nil && ownName == name {
+			own.Offset = first.Offset
+		}
+		if err == nil {
 			s, tail, err = c.compile(sql, false, flags)
-		} else if !strings.HasPrefix(name, `"`+unknownColumn(own)+`"`) { // the first error has SQLite's advice
-			err = own
 		}
 	}
 	if s != nil {
@@ -41,13 +44,22 @@ func (c *Conn) compileStrictly(sql string, flags uint32) (s *Stmt, tail string, 
 	return s, tail, err
 }
 
+const (
+	noSuchColumn = "no such column: "
+	// singleQuotesAdvice is what SQLite appends to an unknown name in double quotes.
+	singleQuotesAdvice = " - should this be a string literal in single-quotes?"
+	settingAdvice      = " To permit strings in double quotes, use PRAGMA quoted_strings=on or the setting sql.quoted_strings"
+)
+
 // checkQuotes compiles a statement with backquotes instead of its double quotes. A name in those is never a text.
 func (c *Conn) checkQuotes(sql string) error {
 	statement, _ := sqltext.Split(sql)
 	var strict strings.Builder
+	var quoted []string
 	scanner := sqltext.NewScanner(statement)
 	for t := scanner.Token(); t.Kind != sqltext.End; t = scanner.Token() {
 		if name, isName := t.Name(); isName && t.Text[0] == '"' {
+			quoted = append(quoted, name)
 			t.Text = " `" + strings.ReplaceAll(name, "`", "``") + "` "
 		}
 		strict.WriteString(t.Text)
@@ -59,13 +71,19 @@ func (c *Conn) checkQuotes(sql string) error {
 	if failed, is := errors.AsType[*Error](err); is {
 		failed.Offset = -1 // it refers to the other text
 	}
+	if failed, name := unknownColumn(err); failed != nil && slices.Contains(quoted, name) {
+		failed.Message = noSuchColumn + `"` + name + `"` + singleQuotesAdvice + settingAdvice
+	}
 	return err
 }
 
-// unknownColumn returns what follows "no such column" in an error, or "".
-func unknownColumn(err error) (name string) {
-	if failed, is := errors.AsType[*Error](err); is {
-		_, name, _ = strings.Cut(failed.Message, "no such column: ")
+// unknownColumn returns an error that reports a missing column, with the name of the column, or else nil.
+func unknownColumn(err error) (failed *Error, name string) {
+	failed, is := errors.AsType[*Error](err)
+	if !is || !strings.Contains(failed.Message, noSuchColumn) {
+		return nil, ""
 	}
-	return name
+	_, name, _ = strings.Cut(failed.Message, noSuchColumn)
+	name, _, _ = strings.Cut(name, singleQuotesAdvice)
+	return failed, strings.Trim(name, `"`)
 }

@@ -114,7 +114,7 @@ func (s *Stmt) ShortenTexts(edit func(texts []string) error) error {
 type operation struct {
 	opcode uint8
 	p4type int8
-	_      uint16 // p5
+	p5     uint16
 	p1     int32
 	p2, p3 int32
 	p4     uintptr

@@ -112,14 +112,19 @@ func (c *Conn) matchBlobs(tls *libc.TLS, ctx uintptr, argc int32, argv uintptr) 
 }
 
 // keepsStoredMeaning reports whether a statement evaluates the expressions of tables as they are stored, without
-// matching blobs. PRAGMA integrity_check must accept each existing row, and a dump or a rebuild must store it again. A
-// session that has asked for LikeBlobs itself gets the error instead.
+// matching blobs. Each existing row must remain readable, and a dump or a rebuild must be able to store it again. A
+// session that has asked for LikeBlobs itself gets the error instead, except from PRAGMA integrity_check.
 func (c *Conn) keepsStoredMeaning(statement uintptr) bool {
-	if c.like.optional {
+	verb := sqltext.Verb(goString(c.lib.SQL(c.tls, statement)))
+	switch {
+	case c.like.optional:
+		return false
+	case verb.Is("pragma", "reindex"):
+		return true
+	case c.switches&LikeBlobs != 0:
 		return false
 	}
-	isLoading := !c.ForeignKeys() && c.switches&LikeBlobs == 0
-	return isLoading || sqltext.First(goString(c.lib.SQL(c.tls, statement))).Is("pragma")
+	return verb.Is("select", "values") || (!c.ForeignKeys() && verb.Is("insert", "create"))
 }
 
 // blobRefusal returns the error for an expression of a table that would match a blob.

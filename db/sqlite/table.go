@@ -231,6 +231,7 @@ type Opcodes struct {
 	Clear, Function, IdxInsert, Integer, OpenRead, OpenWrite, PureFunc, ReadCookie, ReopenIdx     byte
 	RowData, SeekGE, SeekGT, SeekLE, SeekLT, SetCookie, String, String8, VOpen, VUpdate, Variable byte
 	Delete, Destroy, FkCounter, IdxDelete, Insert, Next, Prev, Transaction, TypeCheck             byte
+	Affinity, IsNull, Null                                                                        byte
 }
 
 // Field is the offset of a field with type T in a C structure.

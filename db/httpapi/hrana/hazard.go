@@ -13,8 +13,10 @@ import (
 func (s *stream) checkLosses(ctx context.Context, step *runStep) error {
 	h, err := s.guard().Check(ctx, step.sql, step.args)
 	switch h.Effect {
+	case stateless.DropActs:
+		return s.refuseAction(fmt.Sprintf("dropping the table %q", h.Table), h.Name)
 	case stateless.WriteActs:
-		return s.refuseAction(h.Name)
+		return s.refuseAction("the statement", h.Name)
 	case stateless.RenameRewrites:
 		return &failure{Code: codeInput, Message: fmt.Sprintf("renaming the table %q may change the %s %q, because PRAGMA "+
 			"legacy_alter_table=on lasts only until its stream is closed; the statement was not executed: send it in one request "+
@@ -41,10 +43,9 @@ func (s *stream) mayDepend(ctx context.Context, steps []runStep) (bool, error) {
 }
 
 // refuseAction returns the refusal of an action that may change rows of a table.
-func (s *stream) refuseAction(child string) error {
-	return &failure{Code: codeInput, Message: fmt.Sprintf("the statement may delete or change rows of %q, because "+
-		"PRAGMA foreign_keys=off lasts only until its stream is closed; the statement was not executed: send the pragma "+
-		"in one request with it, or repeat it after `rsqld set %s=off` (to repeat a rebuild, first drop its new "+
-		"table); if the rows should change, send PRAGMA foreign_keys=on",
-		child, model.ForeignKeysSetting(s.conn.Database()))}
+func (s *stream) refuseAction(action, child string) error {
+	return &failure{Code: codeInput, Message: fmt.Sprintf("%s may delete or change rows of %q, because PRAGMA foreign_keys=off "+
+		"lasts only until its stream is closed; the statement was not executed: send the pragma in one request with it, or "+
+		"repeat it after `rsqld set %s=off` (to repeat a rebuild, first drop its new table); if the rows should change, "+
+		"send PRAGMA foreign_keys=on", action, child, model.ForeignKeysSetting(s.conn.Database()))}
 }

@@ -314,3 +314,17 @@ func TestLostPragmaBeforeMovingAside(t *testing.T) {
 		s.alone(t, 1, "alter table user rename to person")
 	})
 }
+
+// While a cluster has execution version 10, whose drops execute actions, a lost pragma still keeps the referring rows.
+func TestLostPragmaBeforeUpgrade(t *testing.T) {
+	t.Parallel()
+	withServers(t, 1, func(t *testing.T, s *servers) {
+		if err := s.control(t.Context(), "upgrade", "back"); err != nil {
+			t.Fatal(err)
+		}
+		s.alone(t, 1, blog)
+		s.alone(t, 1, keysOff)
+		s.pipeline(t, 1, executeBody("drop table user")).expect(t, http.StatusOK, keysRemedy)
+		s.expectState(t, []string{blog})
+	})
+}

@@ -24,7 +24,7 @@ func (x *execution) each(yield func(string) bool) {
 }
 
 func (x *execution) guard() stateless.Guard {
-	owns := func(name string) bool { return name == stateless.LegacyAlterTable && x.setsLegacy }
+	owns := func(name string) bool { return slices.Contains(x.pragmas, name) }
 	return stateless.Guard{Conn: x.conn, Losses: &x.losses, Database: x.conn.Database(), Owns: owns, Ahead: true}
 }
 
@@ -43,7 +43,7 @@ func (x *execution) permitQuotedStrings() error {
 }
 
 // prepareSession gives the new session the behaviour of rqlite. It returns an error if the statements change a pragma
-// for later requests, or rename a table after the end of PRAGMA legacy_alter_table.
+// for later requests, or continue a rebuild whose pragma has ended.
 func (x *execution) prepareSession() error {
 	if err := x.permitQuotedStrings(); err != nil {
 		return err
@@ -53,30 +53,42 @@ func (x *execution) prepareSession() error {
 	}
 	guard := x.guard()
 	for statement := range x.each {
-		x.setsLegacy = x.setsLegacy || sqltext.PragmaWithValue(statement) == stateless.LegacyAlterTable
+		if name := sqltext.PragmaWithValue(statement); stateless.ProtectiveValues[name] != "" && !slices.Contains(x.pragmas, name) {
+			x.pragmas = append(x.pragmas, name)
+		}
 		h, err := guard.Check(x.ctx, statement, nil)
 		if err != nil {
 			return err
 		}
-		if h.Effect == stateless.RenameRewrites { // the only hazard of the pragma that notePragmas records
-			return fmt.Errorf("renaming the table %q may change views and triggers, because PRAGMA legacy_alter_table=on "+
-				"has ended with its request; %w: send the pragma in this request too, or PRAGMA legacy_alter_table=off",
-				h.Table, stateless.ErrNotKept)
+		if h.Effect != 0 {
+			return refusalOf(h)
 		}
 	}
 	return nil
 }
 
-// notePragmas records whether PRAGMA legacy_alter_table=on ends with the request. An unknown value counts as on.
+// refusalOf returns the error of a renaming or a drop. Other statements have no hazard, because no pragma is lost unused.
+func refusalOf(h stateless.Hazard) error {
+	if h.Effect == stateless.RenameRewrites {
+		return fmt.Errorf("renaming the table %q may change views and triggers, because PRAGMA legacy_alter_table=on has ended with its "+
+			"request; %w: send the pragma in this request too, or PRAGMA legacy_alter_table=off", h.Table, stateless.ErrNotKept)
+	}
+	return fmt.Errorf("dropping the table %q would delete or change rows of %q, because PRAGMA foreign_keys=off has ended with its request; "+
+		"%w: send the pragma in this request too, or PRAGMA foreign_keys=on if the rows should change", h.Table, h.Name, stateless.ErrNotKept)
+}
+
+// notePragmas records the pragmas that end with their protective value. One whose value is unknown counts as such.
 func (x *execution) notePragmas() {
-	if !x.setsLegacy {
+	if len(x.pragmas) == 0 {
 		return
 	}
-	const name = stateless.LegacyAlterTable
+	guard := x.guard()
 	values, err := stateless.PragmaValues(x.ctx, x.conn, driver.LevelLocal)
-	if err == nil && values[name] != stateless.ProtectiveValues[name] {
-		x.losses.Remove(x.guard().Pragma(name))
-	} else {
-		x.losses.Add(x.guard().Pragma(name), true)
+	for _, name := range x.pragmas {
+		if err == nil && values[name] != stateless.ProtectiveValues[name] {
+			x.losses.Remove(guard.Pragma(name))
+		} else {
+			x.losses.Add(guard.Pragma(name), true)
+		}
 	}
 }

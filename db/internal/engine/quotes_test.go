@@ -51,7 +51,7 @@ func TestMisspelledColumns(t *testing.T) {
 			answers = append(answers, readWith(t, e, 0, sql))
 		}
 		for _, answer := range answers {
-			if !strings.Contains(answer, "no such column") || !strings.Contains(answer, "gone") {
+			if !strings.Contains(answer, `no such column: "gone"`) || !strings.Contains(answer, "quoted_strings=on") {
 				t.Errorf("%s: %s", sql, answer)
 			}
 		}

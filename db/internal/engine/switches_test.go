@@ -62,6 +62,7 @@ func TestLikeBlobsInSchema(t *testing.T) {
 		table + "); create index p on t(u) where a like 'a%'": all,
 		table + "); create index x on t(a glob 'a*')":         all,
 		table + ", g as (a like 'a%') stored)":                {insert, update},
+		table + ", g as (a like 'a%') not null)":              {insert, update},
 		table + ", check (a not like 'a%'))":                  {insert, update},
 	} {
 		e, l := openEngine(t, Config{}), newLog(t)
@@ -78,6 +79,12 @@ func TestLikeBlobsInSchema(t *testing.T) {
 		}
 		x.finish()
 		err := l.one(e).Err
+		for _, sql := range refused[2:] { // only an insert may store such a row
+			if l.run(e, "pragma foreign_keys=off", sql).Err == nil {
+				t.Errorf("%s: %s succeeds without foreign keys", schema, sql)
+			}
+		}
+		rowsOf(t, e, "select * from t")
 		if got := rowsOf(t, e, "select *, (select count(*) from t) from pragma_integrity_check"); got != "ok|2" {
 			t.Errorf("%s: %s, %v", schema, got, err)
 		}

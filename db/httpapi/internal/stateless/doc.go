@@ -10,7 +10,8 @@
 // Each API of each node knows only the pragmas that it has received. Meanwhile it refuses these statements of the same
 // user in the same database:
 //
-//   - After foreign_keys=off with no write behind it in its session, each DELETE, REPLACE, UPDATE or INSERT that
+//   - After foreign_keys=off, a DROP TABLE that would execute ON DELETE actions, as before execution version 11.
+//   - After foreign_keys=off with no write behind it in its session, also each DELETE, REPLACE, UPDATE or INSERT that
 //     can execute an action in a table with references, whichever rows it selects. The rqlite API refuses the request
 //     with such a pragma instead.
 //   - After legacy_alter_table=on, an ALTER TABLE … RENAME TO, if a view or a trigger names the table, or if a

@@ -19,8 +19,8 @@ type Guard struct {
 	User, Database string
 	// Owns reports whether the session has set a pragma itself, or its client keeps it.
 	Owns func(name string) bool
-	// Ahead reports that the earlier statements of the request are not executed yet. The guard then does not let the
-	// schema tell whether a renaming is harmless.
+	// Ahead reports that the earlier statements of the request are not executed yet. The guard then lets neither the
+	// schema nor the defaults tell whether a pragma is lost or a renaming is harmless.
 	Ahead bool
 	// Continued reports that the client has brought back the values of an earlier request. It keeps its sessions, so
 	// the PRAGMA foreign_keys of another one is not meant for this one.
@@ -32,8 +32,9 @@ type Effect int
 
 // The effects of statements.
 const (
-	// WriteActs is a statement that executes actions of foreign keys.
-	WriteActs Effect = iota + 1
+	// DropActs is a DROP TABLE that executes actions of foreign keys, and WriteActs another statement that does.
+	DropActs Effect = iota + 1
+	WriteActs
 	// RenameRewrites is a RENAME TO that changes the definitions of other objects.
 	RenameRewrites
 )
@@ -41,7 +42,7 @@ const (
 // Hazard is the reason to refuse a statement. Each API has its own words for it. The zero value is none.
 type Hazard struct {
 	Effect Effect
-	// Table is the table that is renamed.
+	// Table is the table that is dropped or renamed.
 	Table string
 	// Kind and Name identify the object that would change. With Guard.Ahead, a renaming has none.
 	Kind, Name string
@@ -70,11 +71,10 @@ func (g Guard) HasLoss() bool {
 // Check returns the hazard of one statement, which it does not execute.
 func (g Guard) Check(ctx context.Context, statement string, args []any) (Hazard, error) {
 	switch h := sqltext.ParseHead(statement); {
+	case h.Verb.Is("drop") && h.Object.Is("table"):
+		return g.checkDrop(ctx, h.Name)
 	case h.HasNewName:
 		return g.checkRename(ctx, h.Name)
-	case h.Verb.Is("drop"): // a migration that runs with another default ends the loss
-		_, err := g.lacksKeysOff(ctx)
-		return Hazard{}, err
 	}
 	children, err := g.ActedOn(ctx, statement, args)
 	if err != nil {
@@ -98,8 +98,8 @@ func (g Guard) Check(ctx context.Context, statement string, args []any) (Hazard,
 // its client has kept the pragma after all, or the default has changed. A tool sends no further pragma then, and the
 // loss must not return with the former default.
 func (g Guard) lacksKeysOff(ctx context.Context) (bool, error) {
-	if _, isLost := g.lost(ForeignKeys); !isLost {
-		return false, nil
+	if _, isLost := g.lost(ForeignKeys); !isLost || g.Ahead {
+		return isLost, nil
 	}
 	values, err := PragmaValues(ctx, g.Conn, driver.LevelLinearizable)
 	if err == nil && values[ForeignKeys] == ProtectiveValues[ForeignKeys] {
@@ -107,6 +107,27 @@ func (g Guard) lacksKeysOff(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 	return !g.Continued, err
+}
+
+// checkDrop checks whether a DROP TABLE would change rows that the lost PRAGMA foreign_keys would keep. Only one
+// of an execution version before 11 does, which a cluster has during an upgrade and after `rsqld upgrade --back`.
+func (g Guard) checkDrop(ctx context.Context, table string) (Hazard, error) {
+	if isLost, err := g.lacksKeysOff(ctx); err != nil || !isLost {
+		return Hazard{}, err
+	}
+	const references = `SELECT t.name, k."from"
+		FROM builtin.pragma_table_list AS t, builtin.pragma_foreign_key_list(t.name) AS k
+		WHERE t.type = 'table' AND k."table" = ?1 COLLATE NOCASE AND t.name <> ?1 COLLATE NOCASE
+			AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT') AND (SELECT * FROM builtin.pragma_foreign_keys)`
+	child, err := firstReferring(ctx, g.Conn, references, table)
+	if err != nil || child == "" {
+		return Hazard{}, err
+	}
+	actedOn, err := g.explainActions(ctx, "DROP TABLE main."+sqltext.QuoteName(table), nil)
+	if err != nil || len(actedOn) == 0 {
+		return Hazard{}, err
+	}
+	return Hazard{Effect: DropActs, Table: table, Kind: "table", Name: child}, nil
 }
 
 // checkRename checks whether a renaming would change a definition that the lost PRAGMA legacy_alter_table would keep.

@@ -36,7 +36,9 @@ func TestPlainDrops(t *testing.T) {
 		"temporary":          {temporary + "create table kept as select * from tc", ""},
 		"temporary refilled": {temporary + "create temp table tp(id primary key); insert into sale values (7); insert into tp values (1)", "foreign_key_check"},
 		"child after parent": {"drop table p; insert into sale values (7); drop table c", "foreign_key_check"},
-		"violating child":    {"insert into sale values (7); drop table sale", ""},
+		"old orphans vanish": {`pragma foreign_keys=off; create table log(p references p); insert into log values (8), (9);
+			pragma foreign_keys=on; drop table p; drop table log`, lost},
+		"violating child": {"insert into sale values (7); drop table sale", ""},
 		"own parent": {"create table tree(id primary key, up references tree on delete ACTION);" +
 			"insert into tree values (1, null), (2, 1); drop table tree", ""},
 		"virtual":           {"drop table f", ""},

@@ -19,6 +19,12 @@ import (
 type rebuiltTable struct {
 	name    string
 	orphans int64
+	// byChild divides that number among the folded names of the referring tables.
+	byChild map[string]int64
+}
+
+func newRebuiltTable(name string, found map[string]orphans) rebuiltTable {
+	return rebuiltTable{name, found[name].count, found[name].byChild}
 }
 
 func (m *migration) isRebuilt(table string) bool {
@@ -31,7 +37,7 @@ func (w *Writer) noteRebuilt(parent string) error {
 		return nil
 	}
 	found, err := w.countOrphans(parent)
-	w.migration.rebuilt = append(w.migration.rebuilt, rebuiltTable{parent, found[parent].count})
+	w.migration.rebuilt = append(w.migration.rebuilt, newRebuiltTable(parent, found))
 	return err
 }
 
@@ -56,8 +62,9 @@ type census struct {
 
 // orphans is a number of orphans, and a table that has some of them.
 type orphans struct {
-	count int64
-	child string
+	count   int64
+	child   string
+	byChild map[string]int64
 }
 
 func total(found map[string]orphans) (n int64) {
@@ -99,16 +106,27 @@ func (w *Writer) takeCensus() error {
 	}
 	m.census = &census{found, max(0, total(found)-int64(max(0, pending)))}
 	if parent != "" && !m.isRebuilt(parent) {
-		m.rebuilt = append(m.rebuilt, rebuiltTable{parent, found[parent].count})
+		m.rebuilt = append(m.rebuilt, newRebuiltTable(parent, found))
 	}
 	return nil
 }
 
-// discountOrphans precedes the drop of a table. The census cannot tell old orphans from the violations that were
-// deferred when it was taken, so those that vanish with the table must not make room for the latter.
+// discountOrphans precedes the drop of a table. The old orphans that vanish with it must make no room for new ones:
+// neither for the children of a dropped table, nor for violations that were deferred when the census was taken, which
+// it cannot tell from old orphans.
 func (w *Writer) discountOrphans(table string) error {
 	m := &w.migration
-	if table == "" || m.census == nil || m.census.old == total(m.census.found) {
+	if table == "" {
+		return nil
+	}
+	m.rebuilt = slices.Clone(m.rebuilt)
+	for i, parent := range m.rebuilt {
+		parent.orphans -= parent.byChild[table]
+		parent.byChild = maps.Clone(parent.byChild)
+		delete(parent.byChild, table)
+		m.rebuilt[i] = parent
+	}
+	if m.census == nil || m.census.old == total(m.census.found) {
 		return nil
 	}
 	vanishing, err := w.countOrphansIn(table, "")
@@ -281,7 +299,11 @@ func (w *Writer) countOrphansIn(child, parent string) (map[string]orphans, error
 		var n int64
 		n, err = w.count(keys[i].query)
 		if o := found[keys[i].parent]; n > 0 {
-			found[keys[i].parent] = orphans{o.count + n, cmp.Or(o.child, keys[i].child)}
+			if o.byChild == nil {
+				o.byChild = make(map[string]int64)
+			}
+			o.byChild[sqltext.FoldName(keys[i].child)] += n
+			found[keys[i].parent] = orphans{o.count + n, cmp.Or(o.child, keys[i].child), o.byChild}
 		}
 	}
 	return found, err

@@ -1,4 +1,6 @@
 -- golang-migrate, goose, gorm, Diesel, SQLx
+-- Some of these statements have strings in double quotes. Plain SQLite ignores the pragma.
+PRAGMA quoted_strings=on;
 CREATE TABLE IF NOT EXISTS schema_migrations (version uint64,dirty bool); CREATE UNIQUE INDEX IF NOT EXISTS version_unique ON schema_migrations (version);
 DELETE FROM schema_migrations;
 INSERT INTO schema_migrations (version, dirty) VALUES (1, 0);
@@ -6,12 +8,12 @@ SELECT version, dirty FROM schema_migrations LIMIT 1;
 select name from sqlite_master where type = 'table';
 CREATE TABLE IF NOT EXISTS goose_db_version (id INTEGER PRIMARY KEY AUTOINCREMENT, version_id INTEGER NOT NULL, is_applied INTEGER NOT NULL, tstamp TIMESTAMP DEFAULT (datetime('now')));
 SELECT EXISTS (SELECT 1 FROM sqlite_master WHERE type='table' AND name='goose_db_version');
-SELECT count(*) FROM sqlite_master WHERE type = 'table' AND name = 'goose_db_version';
+SELECT count(*) FROM sqlite_master WHERE type = "table" AND name = 'goose_db_version';
 CREATE TABLE `products` (`id` integer PRIMARY KEY AUTOINCREMENT,`created_at` datetime,`deleted_at` datetime,`code` text,`price` decimal(10,2));
 CREATE INDEX `idx_products_deleted_at` ON `products`(`deleted_at`);
-INSERT INTO `products` (`created_at`,`deleted_at`,`code`,`price`) VALUES ('2026-01-02 03:04:05.678',NULL,'D42',100) RETURNING `id`;
+INSERT INTO `products` (`created_at`,`deleted_at`,`code`,`price`) VALUES ("2026-01-02 03:04:05.678",NULL,"D42",100) RETURNING `id`;
 SELECT * FROM `products` WHERE `products`.`id` = 1 AND `products`.`deleted_at` IS NULL ORDER BY `products`.`id` LIMIT 1;
-SELECT sql FROM sqlite_master WHERE type IN ('table','index') AND tbl_name = 'products' AND sql IS NOT NULL order by type = 'table' desc;
+SELECT sql FROM sqlite_master WHERE type IN ("table","index") AND tbl_name = "products" AND sql IS NOT NULL order by type = "table" desc;
 CREATE TABLE IF NOT EXISTS __diesel_schema_migrations (version VARCHAR(50) PRIMARY KEY NOT NULL, run_on TIMESTAMP NOT NULL DEFAULT CURRENT_TIMESTAMP);
 CREATE TRIGGER __diesel_manage_updated_at_products AFTER UPDATE ON products FOR EACH ROW WHEN old.created_at IS NULL AND new.created_at IS NULL OR old.created_at == new.created_at BEGIN UPDATE products SET created_at = CURRENT_TIMESTAMP WHERE ROWID = new.ROWID; END;
 SAVEPOINT diesel_savepoint_1;
@@ -67,7 +69,7 @@ CREATE TABLE `new_ecto` (`version` integer NOT NULL PRIMARY KEY AUTOINCREMENT, `
 INSERT INTO `new_ecto` (`version`) SELECT `version` FROM `ecto`;
 DROP TABLE `ecto`;
 ALTER TABLE `new_ecto` RENAME TO `ecto`;
-INSERT INTO sqlite_sequence (name, seq) VALUES ('ecto', 4294967296);
+INSERT INTO sqlite_sequence (name, seq) VALUES ("ecto", 4294967296);
 PRAGMA foreign_keys = on;
 -- PocketBase, xorm, bun
 SELECT "tbl_name", "sql" FROM "sqlite_master" WHERE ("type"='index') AND ("tbl_name"='products');

@@ -1,0 +1,177 @@
+package sqlite
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strconv"
+	"strings"
+	"unsafe"
+
+	lib "modernc.org/sqlite/lib"
+
+	"github.com/rsqld/rsqld/db/sqltext"
+)
+
+// This file finds the ranges of texts in a program, and tells whether one would miss a blob. Blobs sort after texts, so
+// one lookup in an index suffices.
+
+// A textRange is a search in one column of an index.
+type textRange struct {
+	// root is 0 unless the index is stored in the main database.
+	root, column int32
+	// prefix contains the values of the earlier columns as SQL, if all are literals or parameters.
+	prefix []string
+}
+
+// textRanges returns the searches that end at a constant text, as those for a prefix do: after the seek, that text
+// replaces the last part of the key. With beginnings, it also returns those that only begin at one.
+func (codes *Opcodes) textRanges(program []operation, beginnings bool) (ranges []textRange) {
+	opened := make(map[int32]*operation) // by cursor
+	seeks := make(map[int32]textRange)   // by the register with the last part of the key
+	for i := range program {
+		switch op := &program[i]; op.opcode {
+		case codes.OpenRead, codes.OpenWrite, codes.ReopenIdx:
+			opened[op.p1] = op
+		case codes.SeekGE, codes.SeekGT, codes.SeekLE, codes.SeekLT:
+			if op.p4type != lib.P4_INT32 {
+				continue
+			}
+			r, open := textRange{column: *(*int32)(unsafe.Pointer(&op.p4)) - 1}, opened[op.p1]
+			if open != nil && open.p3 == 0 {
+				r.root = open.p2
+			}
+			key := codes.constantKey(program[:i], op.p3, r.column+1)
+			if !slices.Contains(key[:r.column], "") {
+				r.prefix = key[:r.column]
+			}
+			seeks[op.p3+r.column] = r
+			isEquality := open != nil && open.p5&lib.OPFLAG_SEEKEQ != 0
+			if beginnings && !isEquality && strings.HasPrefix(key[r.column], "'") {
+				ranges = append(ranges, r)
+				delete(seeks, op.p3+r.column)
+			}
+		case codes.String8:
+			if r, ends := seeks[op.p2]; ends {
+				ranges = append(ranges, r)
+			}
+		}
+	}
+	return ranges
+}
+
+// constantKey returns as SQL the literals and parameters that the last operations of a program load into count
+// registers from first on. The other values are "".
+func (codes *Opcodes) constantKey(program []operation, first, count int32) []string {
+	key := make([]string, count)
+	for _, op := range slices.Backward(program) {
+		var value string
+		switch op.opcode {
+		case codes.Affinity, codes.IsNull:
+			continue
+		case codes.Integer:
+			value = strconv.Itoa(int(op.p1))
+		case codes.Null:
+			value = "NULL"
+		case codes.String8:
+			value = "'" + strings.ReplaceAll(goString(op.p4), "'", "''") + "'"
+		case codes.Variable:
+			value = "?" + strconv.Itoa(int(op.p1))
+		default:
+			return key
+		}
+		if i := op.p2 - first; 0 <= i && i < count && key[i] == "" {
+			key[i] = value
+		}
+	}
+	return key
+}
+
+// lacksBlobs reports whether a range of the statement is known to contain no blob. It prefers a complete index that
+// begins with the column, and otherwise looks into the searched index itself.
+func (s *Stmt) lacksBlobs(r textRange) (bool, error) {
+	var searched *lib.TIndex
+	for t := range tablesOf(s.c.schema(0)) {
+		for x := range indexesOf(t) {
+			if r.root != 0 && x.Ftnum == uint32(r.root) {
+				searched = x
+			}
+		}
+	}
+	if searched == nil {
+		return false, nil
+	}
+	column := unsafe.Slice(at[int16](searched.FaiColumn), searched.FnColumn)[r.column] // negative for an expression
+	for x := range indexesOf(at[lib.TTable](searched.FpTable)) {
+		if column >= 0 && *at[int16](x.FaiColumn) == column && x.FpPartIdxWhere == 0 {
+			return s.lacksBlobsAfter(x, nil)
+		}
+	}
+	if s.c.like.optional || len(r.prefix) != int(r.column) {
+		return false, nil
+	}
+	return s.lacksBlobsAfter(searched, r.prefix)
+}
+
+// lacksBlobsAfter reports whether no entry of an index has a blob directly after the values of a prefix.
+func (s *Stmt) lacksBlobsAfter(x *lib.TIndex, prefix []string) (bool, error) {
+	terms, where, err := s.c.describeIndex(x, len(prefix)+1)
+	if err != nil {
+		return false, err
+	}
+	for i, value := range prefix {
+		where += terms[i] + " IS " + value + " AND "
+	}
+	lookup, err := s.c.bound(fmt.Sprintf("SELECT 1 FROM main.%s INDEXED BY %s WHERE %s%s >= x'' LIMIT 1",
+		quotedName(at[lib.TTable](x.FpTable).FzName), quotedName(x.FzName), where, terms[len(prefix)]))
+	if failed, is := errors.AsType[*Error](err); is && failed.Code == CodeError { // the planner rejects the index
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	defer lookup.finalize()
+	if rc := s.lendArguments(lookup); rc != lib.SQLITE_OK {
+		return false, s.c.failure(rc)
+	}
+	found, err := lookup.Step()
+	return !found, err
+}
+
+// describeIndex returns the first count terms of an index with their collations. where is "", or the condition of a
+// partial index followed by AND.
+func (c *Conn) describeIndex(x *lib.TIndex, count int) (terms []string, where string, err error) {
+	var written []string
+	if x.FaColExpr != 0 || x.FpPartIdxWhere != 0 {
+		const definition = "SELECT sql FROM main.sqlite_schema WHERE type = 'index' AND name = ?"
+		err = c.eachRow(definition, func(row *Stmt) { written, where = sqltext.IndexTerms(row.ColumnText(0)) },
+			Value{Type: Text, Bytes: terminated(x.FzName)})
+	}
+	if where != "" {
+		where = "(" + where + ") AND "
+	}
+	table := at[lib.TTable](x.FpTable)
+	columns, collations := unsafe.Slice(at[int16](x.FaiColumn), count), unsafe.Slice(at[uintptr](x.FazColl), count)
+	for i, column := range columns {
+		term := "_rowid_"
+		if column >= 0 {
+			term = quotedName(unsafe.Slice(at[lib.TColumn](table.FaCol), table.FnCol)[column].FzCnName)
+		} else if i < len(written) {
+			term = "(" + written[i] + ")"
+		}
+		terms = append(terms, term+" COLLATE "+quotedName(collations[i]))
+	}
+	return terms, where, err
+}
+
+func quotedName(p uintptr) string { return sqltext.QuoteName(goString(p)) }
+
+func indexesOf(t *lib.TTable) iter.Seq[*lib.TIndex] {
+	return func(yield func(*lib.TIndex) bool) {
+		for p := t.FpIndex; p != 0; p = at[lib.TIndex](p).FpNext {
+			if !yield(at[lib.TIndex](p)) {
+				return
+			}
+		}
+	}
+}
