@@ -45,8 +45,15 @@ var arguments = []scenario{
 	{name: "a rebuild with foreign keys", run: func(p *program) {
 		p.exec(`PRAGMA foreign_keys = on; CREATE TABLE p(id INTEGER PRIMARY KEY); INSERT INTO p VALUES (1);
 			CREATE TABLE c(p REFERENCES p ON DELETE CASCADE); INSERT INTO c VALUES (1)`)
-		_, err := p.db.Exec(`BEGIN; PRAGMA foreign_keys = off; CREATE TABLE new_p AS SELECT * FROM p; DROP TABLE p;
-			ALTER TABLE new_p RENAME TO p; COMMIT`)
+		_, err := p.db.Exec(`BEGIN; PRAGMA foreign_keys = off; CREATE TABLE new_p(id INTEGER PRIMARY KEY);
+			INSERT INTO new_p SELECT * FROM p; DROP TABLE p; ALTER TABLE new_p RENAME TO p; COMMIT`)
+		p.note(err)
+		p.query("SELECT count(*) FROM c")
+	}},
+	{name: "a parent is dropped with foreign keys", run: func(p *program) {
+		p.exec(`PRAGMA foreign_keys = on; CREATE TABLE p(id INTEGER PRIMARY KEY); INSERT INTO p VALUES (1);
+			CREATE TABLE c(p REFERENCES p ON DELETE CASCADE); INSERT INTO c VALUES (1)`)
+		_, err := p.db.Exec("DROP TABLE p")
 		p.note(err)
 		p.query("SELECT count(*) FROM c")
 	}},
