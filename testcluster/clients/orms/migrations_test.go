@@ -24,14 +24,19 @@ type migrator func(version int) error
 var migrators = map[string]func(*site) migrator{
 	"sql":            func(s *site) migrator { return sqlMigrator(s.open()) },
 	"gorm":           gormMigrator,
-	"xorm":           xormMigrator,
+	"xorm":           func(s *site) migrator { return xormMigrator(s, importInTransaction) },
 	"ent":            entMigrator,
-	"bun":            func(s *site) migrator { return bunMigrator(s, ".up.sql") },
-	"bun-tx":         func(s *site) migrator { return bunMigrator(s, ".tx.up.sql") },
+	"bun":            func(s *site) migrator { return bunMigrator(s, ".tx.up.sql") },
 	"goose":          gooseMigrator,
 	"golang-migrate": golangMigrator,
 	"libsql":         func(s *site) migrator { return sqlMigrator(openLibsql(s)) },
 	"gorqlite":       gorqliteMigrator,
+}
+
+// autocommitting contains the forms of migrators that begin no transaction.
+var autocommitting = map[string]func(*site) migrator{
+	"xorm": func(s *site) migrator { return xormMigrator(s, importAlone) },
+	"bun":  func(s *site) migrator { return bunMigrator(s, ".up.sql") },
 }
 
 // scripts contains the statements of each version, for the tools that do not derive them from a model.
@@ -98,15 +103,23 @@ func gormMigrator(s *site) migrator {
 }
 
 // xormMigrator runs the scripts, because Sync changes no column in SQLite.
-func xormMigrator(s *site) migrator {
+func xormMigrator(s *site, run func(e *xorm.Engine, script string) error) migrator {
 	engine := openXorm(s)
 	var all []*xormmigrate.Migration
 	return func(version int) error {
 		all = append(all, &xormmigrate.Migration{ID: fmt.Sprint(version), Migrate: func(e *xorm.Engine) error {
-			return errorOf(e.Import(strings.NewReader(strings.Join(scripts[version], "\n"))))
+			return run(e, strings.Join(scripts[version], "\n"))
 		}})
 		return xormmigrate.New(engine, xormmigrate.DefaultOptions, all).Migrate()
 	}
+}
+
+func importAlone(e *xorm.Engine, script string) error {
+	return errorOf(e.Import(strings.NewReader(script)))
+}
+
+func importInTransaction(e *xorm.Engine, script string) error {
+	return errorOf(e.Transaction(func(tx *xorm.Session) (any, error) { return tx.Import(strings.NewReader(script)) }))
 }
 
 func entMigrator(s *site) migrator {

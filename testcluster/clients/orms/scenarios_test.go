@@ -157,6 +157,42 @@ func migrateTeams(s *site, migrateTo migrator, action string) {
 	}
 }
 
+// TestRebuildWithoutTransaction proves that the drop of a parent is refused outside of a transaction, and that the
+// steps of docs/driver.md then complete the migration with all rows.
+func TestRebuildWithoutTransaction(t *testing.T) {
+	c := startCluster(t)
+	for name, open := range autocommitting {
+		t.Run(name+"/repeated in a transaction", func(t *testing.T) {
+			c.compare(t, func(s *site) {
+				migrateTo, db := open(s), s.observer()
+				migrateTeams(s, func(version int) error {
+					err := migrateTo(version)
+					if version == 1 || s.isFile() {
+						return err
+					}
+					if err == nil || !strings.Contains(err.Error(), "have lost their parents") {
+						s.Fatalf("the rebuild returns %v, want a refusal", err)
+					}
+					s.check(errorOf(db.Exec("DROP TABLE new_teams")))
+					if name == "bun" { // it records a migration before it runs it
+						s.check(errorOf(db.Exec("DELETE FROM bun_migrations WHERE name = '2'")))
+					}
+					return migrators[name](s)(version)
+				}, "CASCADE")
+			})
+		})
+		t.Run(name+"/foreign keys off", func(t *testing.T) {
+			c.compare(t, func(s *site) {
+				unchecked := *s
+				if !s.isFile() {
+					unchecked.dsn += "?foreign_keys=off"
+				}
+				migrateTeams(s, open(&unchecked), "CASCADE")
+			})
+		})
+	}
+}
+
 // TestMigrationsAfterFailover proves that a tool which has lost its node can migrate at another one.
 func TestMigrationsAfterFailover(t *testing.T) {
 	c := startCluster(t)
@@ -195,7 +231,7 @@ func TestBeginAsStatement(t *testing.T) {
 	}
 }
 
-// TestRequestedForeignKeys proves that a rebuild fails whole where requested foreign keys delete children on a file.
+// TestRequestedForeignKeys proves that a rebuild keeps the children that requested foreign keys delete on a file.
 func TestRequestedForeignKeys(t *testing.T) {
 	c := startCluster(t)
 	for name, request := range map[string]struct{ file, cluster, pragmas string }{
@@ -218,12 +254,11 @@ func TestRequestedForeignKeys(t *testing.T) {
 				migrateTo := sqlMigrator(db)
 				s.check(migrateTo(1))
 				s.check(errorOf(db.Exec("INSERT INTO teams(id) VALUES (1); INSERT INTO players VALUES (1, 1)")))
-				err := migrateTo(2)
+				s.check(migrateTo(2))
 				var players int
 				s.check(db.QueryRow("SELECT count(*) FROM players").Scan(&players))
-				isRefused := err != nil && strings.Contains(err.Error(), "PRAGMA foreign_keys=off")
-				if s.isFile() && (err != nil || players != 0) || !s.isFile() && (!isRefused || players != 1) {
-					s.Errorf("with %s, %d players remain: %v", s.driver, players, err)
+				if s.isFile() && players != 0 || !s.isFile() && players != 1 {
+					s.Errorf("with %s, %d players remain", s.driver, players)
 				}
 			})
 		})
