@@ -6,6 +6,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { createClient } from "@libsql/client";
 import { Client } from "./client.mjs";
 import { nameColumn } from "./contract.mjs";
 import { Cluster } from "./nodes.mjs";
@@ -20,6 +21,7 @@ import { Cluster } from "./nodes.mjs";
  * @property {true} [hidesCommit] It reports success if COMMIT fails.
  * @property {true} [renews] It renews its connection every 10 s, and hangs for good if that fails.
  * @property {string[]} [stuck] It needs a new instance after these requests are cut off.
+ * @property {true} [pushes] It rebuilds a table without a transaction, and its pragma ends with its stream.
  * @property {true} [wrongRename] Version 3 fails, also on a file.
  */
 
@@ -27,7 +29,7 @@ import { Cluster } from "./nodes.mjs";
 const known = {
   "client": {},
   "drizzle": { wrongRename: true },
-  "drizzle+push": { wrongRename: true },
+  "drizzle+push": { pushes: true, wrongRename: true },
   "knex": { stuck: ["a statement", "COMMIT", "a single write"] },
   "knex+libsql": { failsOnce: true, stuck: ["COMMIT"] },
   "kysely": {},
@@ -35,10 +37,11 @@ const known = {
   "libsql+cache": { closes: true },
   "mikro": { renews: true },
   "payload": { autocommits: true, wrongRename: true },
-  "payload+transactions": { hidesCommit: true, wrongRename: true },
+  "payload+transactions": { hidesCommit: true, pushes: true, wrongRename: true },
   "prisma": {},
   "rqlite": { batches: true },
   "sequelize": { stuck: ["a single write"] },
+  "sequelize+transaction": { stuck: ["a single write"] },
   "serverless": {},
   "stateless": { batches: true },
   "typeorm": {},
@@ -85,15 +88,45 @@ async function furtherWork(c) {
   await c.compareTables();
 }
 
+/**
+ * push proves that the cluster refuses the rebuild and keeps all rows, and then follows docs/clients.md.
+ * @param {Client} c @param {number} version
+ */
+async function push(c, version) {
+  const { address, user: database } = c.targets.cluster;
+  await c.expect("failed", "cluster", "migrate", { version });
+  assert.match(c.error, /have lost their parents/);
+  await c.compareTables();
+
+  const db = createClient({ url: address });
+  await db.execute("DROP TABLE __new_account").finally(() => db.close());
+  cluster.set(`sql.foreign_keys.${database}=off`);
+  await c.both("done", "migrate", { version });
+  cluster.set(`sql.foreign_keys.${database}=on`);
+}
+
 /** @param {Client} c @param {number} version */
 async function migrate(c, version) {
   const children = await c.compareTables(), fails = version === 3 && known[c.name].wrongRename;
-  await c.both(fails ? "failed" : "done", "migrate", { version });
+  if (known[c.name].pushes && !fails) await push(c, version);
+  else await c.both(fails ? "failed" : "done", "migrate", { version });
   assert.deepEqual(await c.compareTables(), children);
   if (fails) return assert.match(c.error, /no such column/);
   const added = await c.compare(`INSERT INTO account(id) VALUES (${10 + version}) RETURNING balance`);
   assert.deepEqual(added, [{ balance: version }]);
   assert.deepEqual(await c.compare(`SELECT ${nameColumn(version)} AS n FROM account WHERE id = 1`), [{ n: "Ann" }]);
+}
+
+/** replay proves that an empty database runs a wrong rename only with sql.quoted_strings. @param {Client} c */
+async function replay(c) {
+  const user = `${c.name}-empty`, authToken = cluster.createDatabase(user);
+  const target = { ...c.targets.cluster, address: `${cluster.url}?authToken=${authToken}`, user, authToken };
+  await c.expect("done", "cluster", "open", { target });
+  await c.expect("failed", "cluster", "migrate", { version: 3 });
+  assert.match(c.error, /no such column/);
+  cluster.set(`sql.quoted_strings.${user}=on`);
+  await c.expect("done", "cluster", "migrate", { version: 3 });
+  await c.expect("done", "cluster", "open");
 }
 
 /** isOpen says whether the nodes hold a transaction while a transfer pauses. @param {Client} c */
@@ -164,6 +197,8 @@ test("clients", async (t) => {
   });
   await each(t, "a migration changes a column of a parent", (c) => migrate(c, 2));
   await each(t, "a migration also renames a column", (c) => migrate(c, 3));
+  const among = [...clients].filter((c) => known[c.name].wrongRename && !known[c.name].pushes);
+  await each(t, "an empty database runs all migrations", replay, { among });
 
   for (const before of ["a statement", "COMMIT"]) {
     await interrupt(t, "pauses", before, false, () => sleep(expiry));

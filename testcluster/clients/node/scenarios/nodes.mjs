@@ -117,8 +117,12 @@ export class Cluster {
   /** createDatabase follows docs/libsql.md, and returns the token of a user. @param {string} name */
   createDatabase(name) {
     this.#run("database", "create", name);
-    this.#run("set", `sql.like_blobs.${name}=on`, `sql.quoted_strings.${name}=off`);
     return this.#run("user", "add", name, "--database", name);
+  }
+
+  /** @param {string} setting NAME=VALUE */
+  set(setting) {
+    this.#run("set", setting);
   }
 
   /** use directs the requests to the leader, or to a follower. @param {boolean} leads */
