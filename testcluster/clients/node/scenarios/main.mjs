@@ -21,7 +21,7 @@ import { Cluster } from "./nodes.mjs";
  * @property {true} [hidesCommit] It reports success if COMMIT fails.
  * @property {true} [renews] It renews its connection every 10 s, and hangs for good if that fails.
  * @property {string[]} [stuck] It needs a new instance after these requests are cut off.
- * @property {true} [pushes] It rebuilds a table without a transaction, and its pragma ends with its stream.
+ * @property {true} [bareRebuild] It rebuilds a table without a transaction, and its pragma ends with its stream.
  * @property {true} [wrongRename] Version 3 fails, also on a file.
  */
 
@@ -29,15 +29,15 @@ import { Cluster } from "./nodes.mjs";
 const known = {
   "client": {},
   "drizzle": { wrongRename: true },
-  "drizzle+push": { pushes: true, wrongRename: true },
+  "drizzle+push": { bareRebuild: true, wrongRename: true },
   "knex": { stuck: ["a statement", "COMMIT", "a single write"] },
   "knex+libsql": { failsOnce: true, stuck: ["COMMIT"] },
   "kysely": {},
   "libsql": {},
   "libsql+cache": { closes: true },
   "mikro": { renews: true },
-  "payload": { autocommits: true, wrongRename: true },
-  "payload+transactions": { hidesCommit: true, pushes: true, wrongRename: true },
+  "payload": { autocommits: true, bareRebuild: true, wrongRename: true },
+  "payload+transactions": { hidesCommit: true, bareRebuild: true, wrongRename: true },
   "prisma": {},
   "rqlite": { batches: true },
   "sequelize": { stuck: ["a single write"] },
@@ -89,11 +89,12 @@ async function furtherWork(c) {
 }
 
 /**
- * push proves that the cluster refuses the rebuild and keeps all rows, and then follows docs/clients.md.
+ * rebuildUnchecked proves that the cluster refuses a rebuild and keeps all rows, and then follows docs/clients.md.
  * @param {Client} c @param {number} version
  */
-async function push(c, version) {
+async function rebuildUnchecked(c, version) {
   const { address, user: database } = c.targets.cluster;
+  await c.expect("done", "file", "migrate", { version });
   await c.expect("failed", "cluster", "migrate", { version });
   assert.match(c.error, /have lost their parents/);
   await c.compareTables();
@@ -101,14 +102,14 @@ async function push(c, version) {
   const db = createClient({ url: address });
   await db.execute("DROP TABLE __new_account").finally(() => db.close());
   cluster.set(`sql.foreign_keys.${database}=off`);
-  await c.both("done", "migrate", { version });
+  await c.expect("done", "cluster", "migrate", { version });
   cluster.set(`sql.foreign_keys.${database}=on`);
 }
 
 /** @param {Client} c @param {number} version */
 async function migrate(c, version) {
   const children = await c.compareTables(), fails = version === 3 && known[c.name].wrongRename;
-  if (known[c.name].pushes && !fails) await push(c, version);
+  if (known[c.name].bareRebuild && !fails) await rebuildUnchecked(c, version);
   else await c.both(fails ? "failed" : "done", "migrate", { version });
   assert.deepEqual(await c.compareTables(), children);
   if (fails) return assert.match(c.error, /no such column/);
@@ -197,7 +198,7 @@ test("clients", async (t) => {
   });
   await each(t, "a migration changes a column of a parent", (c) => migrate(c, 2));
   await each(t, "a migration also renames a column", (c) => migrate(c, 3));
-  const among = [...clients].filter((c) => known[c.name].wrongRename && !known[c.name].pushes);
+  const among = [...clients].filter((c) => ["drizzle", "payload"].includes(c.name)); // those with files of migrations
   await each(t, "an empty database runs all migrations", replay, { among });
 
   for (const before of ["a statement", "COMMIT"]) {

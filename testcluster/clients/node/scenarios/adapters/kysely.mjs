@@ -1,4 +1,5 @@
 // @ts-check
+import assert from "node:assert/strict";
 import { LibsqlDialect } from "@libsql/kysely-libsql";
 import { Kysely, Migrator, sql } from "kysely";
 import { migration } from "../contract.mjs";
@@ -9,20 +10,33 @@ const statements = (db) => ({
   log: (id) => db.insertInto("entry").values({ id, account: 1 }).execute(),
 });
 
-/** Kysely cannot change a column of SQLite. @param {number} version @returns {import("kysely").Migration} */
-const rebuild = (version) => ({
+/** @param {Kysely<any>} db @param {string[]} texts */
+async function run(db, ...texts) {
+  for (const text of texts) await sql.raw(text).execute(db);
+}
+
+/**
+ * Kysely cannot change a column of SQLite, and its Migrator begins no transaction. A file needs the pragma. On the
+ * cluster, the pragma ends with its stream, so the rebuild is refused unless it is a transaction.
+ * @param {number} version @param {boolean} isRemote @returns {import("kysely").Migration}
+ */
+const rebuild = (version, isRemote) => ({
   async up(db) {
-    for (const text of ["PRAGMA foreign_keys=off", ...migration(version), "PRAGMA foreign_keys=on"]) {
-      await sql.raw(text).execute(db);
+    await run(db, "PRAGMA foreign_keys=off");
+    if (isRemote && version === 2) {
+      await assert.rejects(run(db, ...migration(version)), /have lost their parents/);
+      await run(db, "DROP TABLE rebuilt");
     }
+    await db.transaction().execute((tx) => run(tx, ...migration(version)));
+    await run(db, "PRAGMA foreign_keys=on");
   },
 });
 
 /** @type {import("../contract.mjs").Open} */
-export async function open({ url, authToken }) {
+export async function open({ url, authToken, path }) {
   /** @type {Kysely<any>} */
   const db = new Kysely({ dialect: new LibsqlDialect({ url, authToken }) });
-  const provider = { getMigrations: async () => ({ 1: rebuild(1), 2: rebuild(2), 3: rebuild(3) }) };
+  const provider = { getMigrations: async () => Object.fromEntries([1, 2, 3].map((v) => [v, rebuild(v, !path)])) };
   return {
     ...statements(db),
     accounts: () => db.selectFrom("account").selectAll().orderBy("id").execute(),
