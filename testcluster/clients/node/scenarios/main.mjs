@@ -88,6 +88,12 @@ async function furtherWork(c) {
   await c.compareTables();
 }
 
+/** dropCopy drops what a failed rebuild of drizzle-kit leaves outside of a transaction. @param {string} url */
+async function dropCopy(url) {
+  const db = createClient({ url });
+  await db.execute("DROP TABLE __new_account").finally(() => db.close());
+}
+
 /**
  * rebuildUnchecked proves that the cluster refuses a rebuild and keeps all rows, and then follows docs/clients.md.
  * @param {Client} c @param {number} version
@@ -99,8 +105,7 @@ async function rebuildUnchecked(c, version) {
   assert.match(c.error, /have lost their parents/);
   await c.compareTables();
 
-  const db = createClient({ url: address });
-  await db.execute("DROP TABLE __new_account").finally(() => db.close());
+  await dropCopy(address);
   cluster.set(`sql.foreign_keys.${database}=off`);
   await c.expect("done", "cluster", "migrate", { version });
   cluster.set(`sql.foreign_keys.${database}=on`);
@@ -125,6 +130,7 @@ async function replay(c) {
   await c.expect("done", "cluster", "open", { target });
   await c.expect("failed", "cluster", "migrate", { version: 3 });
   assert.match(c.error, /no such column/);
+  if (known[c.name].bareRebuild) await dropCopy(target.address);
   cluster.set(`sql.quoted_strings.${user}=on`);
   await c.expect("done", "cluster", "migrate", { version: 3 });
   await c.expect("done", "cluster", "open");
