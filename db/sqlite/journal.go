@@ -24,7 +24,7 @@ func (c *Conn) expectAbort(op Op) {
 
 // parseOfWrite returns the Parse for which the authorizer is called if the operation is a write of a user, or else 0.
 func (c *Conn) parseOfWrite(op Op) uintptr {
-	if op != OpInsert && op != OpUpdate && op != OpDelete || c.authorizer.internal {
+	if c.authorizer.internal || (op != OpInsert && op != OpUpdate && op != OpDelete) {
 		return 0
 	}
 	p := *c.lib.Parse.of(c.db)

@@ -48,7 +48,8 @@ const (
 	noSuchColumn = "no such column: "
 	// singleQuotesAdvice is what SQLite appends to an unknown name in double quotes.
 	singleQuotesAdvice = " - should this be a string literal in single-quotes?"
-	settingAdvice      = " To permit strings in double quotes, use PRAGMA quoted_strings=on or the setting sql.quoted_strings"
+	settingAdvice      = " To permit strings in double quotes, use PRAGMA quoted_strings=on or the setting " +
+		"sql.quoted_strings"
 )
 
 // checkQuotes compiles a statement with backquotes instead of its double quotes. A name in those is never a text.

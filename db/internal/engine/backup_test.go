@@ -237,7 +237,8 @@ func TestBackupSpace(t *testing.T) {
 		t.Errorf("the disk has %d bytes free, %v", free, err)
 	}
 	e.disk.FreeSpace = func(string) (int64, error) { return DefaultReserve, nil }
-	if _, err := e.Backup(t.Context(), func(BackupState) {}); !errors.Is(err, files.ErrBackupSpace) || !strings.Contains(err.Error(), "MiB are free") {
+	if _, err := e.Backup(t.Context(), func(BackupState) {}); !errors.Is(err, files.ErrBackupSpace) ||
+		!strings.Contains(err.Error(), "255 MiB are free") {
 		t.Errorf("on a disk that is nearly full: %v", err)
 	}
 	e.disk.FreeSpace = func(string) (int64, error) { return DefaultReserve + 1<<20, nil }

@@ -22,34 +22,38 @@ func TestPlainDrops(t *testing.T) {
 			insert into tp values (1); insert into tc values (1); drop table tp;`
 		shadow = `pragma foreign_keys=off; create table note(f references f_content on delete ACTION);
 			insert into note values (1); pragma foreign_keys=on;`
-		aside = "pragma legacy_alter_table=on; alter table p rename to any_name; pragma legacy_alter_table=off;"
-		lost  = "DELETE FROM"
+		aside     = "pragma legacy_alter_table=on; alter table p rename to any_name; pragma legacy_alter_table=off;"
+		violation = "insert into sale values (7);"
+		// Each of these is part of a remedy.
+		lost, listed = "DELETE FROM", "foreign_key_check"
 	)
 	for name, test := range map[string]struct{ script, remedy string }{
-		"alone":              {"drop table p", lost},
-		"keys requested":     {"pragma foreign_keys=on; drop table p", lost},
-		"keys off":           {"pragma foreign_keys=off; drop table p", ""},
-		"parent first":       {"drop table p; drop table c", ""},
-		"refilled":           {"drop table p;" + again + "insert into p values (1), (2), (3)", ""},
-		"refilled in part":   {"drop table p;" + again + "insert into p values (1)", lost},
-		"hides a violation":  {"drop table p;" + again + "insert into sale values (7); insert into p values (1), (2)", "foreign_key_check"},
-		"temporary":          {temporary + "create table kept as select * from tc", ""},
-		"temporary refilled": {temporary + "create temp table tp(id primary key); insert into sale values (7); insert into tp values (1)", "foreign_key_check"},
-		"child after parent": {"drop table p; insert into sale values (7); drop table c", "foreign_key_check"},
+		"alone":             {"drop table p", lost},
+		"keys requested":    {"pragma foreign_keys=on; drop table p", lost},
+		"keys off":          {"pragma foreign_keys=off; drop table p", ""},
+		"parent first":      {"drop table p; drop table c", ""},
+		"refilled":          {"drop table p;" + again + "insert into p values (1), (2), (3)", ""},
+		"refilled in part":  {"drop table p;" + again + "insert into p values (1)", lost},
+		"hides a violation": {"drop table p;" + again + violation + "insert into p values (1), (2)", listed},
+		"temporary":         {temporary + "create table kept as select * from tc", ""},
+		"temporary refilled": {temporary + "create temp table tp(id primary key);" + violation +
+			"insert into tp values (1)", listed},
+		"child after parent": {"drop table p; insert into sale values (7); drop table c", listed},
 		"old orphans vanish": {`pragma foreign_keys=off; create table log(p references p); insert into log values (8), (9);
 			pragma foreign_keys=on; drop table p; drop table log`, lost},
 		"violating child": {"insert into sale values (7); drop table sale", ""},
 		"own parent": {"create table tree(id primary key, up references tree on delete ACTION);" +
 			"insert into tree values (1, null), (2, 1); drop table tree", ""},
 		"virtual":           {"drop table f", ""},
-		"shadow table":      {shadow + "drop table f", "foreign_key_check"},
+		"shadow table":      {shadow + "drop table f", listed},
 		"moved aside":       {aside + again + "insert into p select * from any_name; drop table any_name", ""},
 		"only moved aside":  {"delete from c;" + aside, "foreign_keys=on"},
 		"child moved aside": {"pragma legacy_alter_table=on; alter table c rename to d", ""},
 	} {
 		for _, action := range []string{"cascade", "set null", "restrict", "no action"} {
 			t.Run(name+"/"+action, func(t *testing.T) {
-				schema, script := strings.ReplaceAll(schema, "ACTION", action), strings.ReplaceAll(test.script, "ACTION", action)
+				schema := strings.ReplaceAll(schema, "ACTION", action)
+				script := strings.ReplaceAll(test.script, "ACTION", action)
 				f := newFixture(t, model.NewestVersion)
 				f.must(schema)
 				err, file := f.apply(f.request(script)).Err, plainFile(f, schema)

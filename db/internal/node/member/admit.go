@@ -154,8 +154,8 @@ func (mg *Manager) checkRequest(request *joinpb.JoinRequest) error {
 	}
 	inUse := mg.upgrader.ExecutionInUse()
 	if cluster.ComputesDifferently(request.Executions, inUse) {
-		return fmt.Errorf("the joining node computes execution version %d differently from this cluster, which runs on %s/%s: %s",
-			inUse.Version, runtime.GOOS, runtime.GOARCH, model.PlatformAdvice(inUse.Version))
+		return fmt.Errorf("the joining node computes execution version %d differently from this cluster, which "+
+			"runs on %s/%s: %s", inUse.Version, runtime.GOOS, runtime.GOARCH, model.PlatformAdvice(inUse.Version))
 	}
 	if !slices.ContainsFunc(request.Executions, func(x *sqlpb.Execution) bool { return proto.Equal(x, inUse) }) {
 		return fmt.Errorf("the joining node cannot execute version %d, which this cluster uses: "+
