@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -78,6 +79,7 @@ func (p *pending) begin() {
 	} else {
 		p.Network.Cut(Apart(p.leader.number), 0)
 		time.AfterFunc(time.Second, func() {
+			p.awaitSuccessor()
 			p.Network.Heal()
 			close(p.over)
 		})
@@ -91,6 +93,19 @@ func (p *pending) begin() {
 		p.committed <- err
 	}()
 	time.Sleep(reach)
+}
+
+// awaitSuccessor returns when another node leads. Only then is the entry lost. The link between the other two can still
+// be waiting for a retransmission after the previous cut, and their election with it.
+func (p *pending) awaitSuccessor() {
+	succeeds := func(n *Node) bool { return n != p.leader && n.db.Status().Raft.Leader == n.db.ID() }
+	for !slices.ContainsFunc(p.running(), succeeds) {
+		if time.Since(p.since) > patience {
+			p.Errorf("no other node has become the leader")
+			return
+		}
+		time.Sleep(reach)
+	}
 }
 
 // applied reports whether the entry can have been applied by now.
