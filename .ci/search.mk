@@ -150,19 +150,16 @@ scenarios: build
 scenarios-python:
 	@python3 -m venv bin/python
 	@bin/python/bin/pip install --quiet -r testcluster/clients/python/requirements.txt
-	@PYTHON="$(CURDIR)/bin/python/bin/python" $(MAKE) scenarios CLIENTS='dbapi libsql-client pyrqlite sqlalchemy'
+	@PYTHON="$(CURDIR)/bin/python/bin/python" $(MAKE) scenarios CLIENTS='dbapi libsql-client sqlalchemy'
 	@PYTHON="$(CURDIR)/bin/python/bin/python" $(TEST) -tags clients -timeout 5m -run '^TestPython' $(PROCESS)
 
-# Run clients of libSQL and rqlite, and the examples of their pages in docs (needs Node.js,
+# Run the JavaScript client of libSQL, and the examples of libsql.md and rqlite.md (needs Node.js,
 # Python, PHP and curl)
-clients: clients-npm $(call parts,clients-examples clients-rqlite)
+clients: clients-npm $(call parts,clients-examples)
 	@$(TEST) -v -tags clients -timeout 10m -run '^TestClients$$' ./db/httpapi/hrana
 
 clients-examples: clients-npm
 	@$(TEST) -v -tags clients -timeout 5m -run '^TestExamples' $(PROCESS)
-
-clients-rqlite:
-	@$(GO) run ./testcluster/clients/rqlite
 
 # The packages that only the scenarios need are devDependencies.
 clients-npm:
@@ -220,5 +217,5 @@ packages: $(RELEASED_PACKAGE)
 
 .PHONY: search race race-skipped verify test-versus terminal sim sim-nodes sim-leaders sim-archive bad-disk lost-disk mutants \
 	oracle equal fuzz fuzz-versus crash garbage soak upgrade previous arm archive suites kine pocketbase orms \
-	scenarios scenarios-python clients clients-examples clients-rqlite clients-npm proxies kubernetes monitoring \
+	scenarios scenarios-python clients clients-examples clients-npm proxies kubernetes monitoring \
 	program cross debian packages

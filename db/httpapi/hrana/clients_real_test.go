@@ -24,7 +24,6 @@ func TestClients(t *testing.T) {
 			}
 			env := []string{s.urlsVariable(), "RSQLD_SECONDS=8", "MASTRA_TELEMETRY_DISABLED=1", "LANGSMITH_TRACING=false"}
 			runProgram(t, env, "node", "node", "--test", "--test-concurrency=1", "--test-reporter=spec")
-			runProgram(t, env, "golang", "go", "test", "-count=1", "-v", ".")
 		})
 	}
 }

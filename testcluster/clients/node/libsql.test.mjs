@@ -70,7 +70,7 @@ test("every acknowledged write is there once", async () => {
   console.log(`written: ${JSON.stringify(written)}`);
 });
 
-test("max() has the declared type of its column, unless a sign precedes it", async () => {
+test("max() has no declared type, as in SQLite", async () => {
   await client.execute("CREATE TABLE flags(a BOOLEAN)");
-  assert.deepEqual((await client.execute("SELECT max(a), +max(a) FROM flags")).columnTypes, ["BOOLEAN", ""]);
+  assert.deepEqual((await client.execute("SELECT a, max(a) FROM flags")).columnTypes, ["BOOLEAN", ""]);
 });

@@ -10,8 +10,6 @@ import (
 	"entgo.io/ent/dialect/sql/sqlgraph"
 	"entgo.io/ent/schema/field"
 	"github.com/jmoiron/sqlx"
-	"github.com/rqlite/gorqlite"
-	_ "github.com/tursodatabase/libsql-client-go/libsql"
 	"github.com/uptrace/bun"
 	"github.com/uptrace/bun/dialect/sqlitedialect"
 	gormsqlite "gorm.io/driver/sqlite"
@@ -25,12 +23,11 @@ type adder func(id, amount int) error
 
 // client is what the scenarios need from a library.
 type client struct {
-	add      adder
-	balance  func(id int) (int, error)
-	transact func(work func(adder) error) error
-
-	sendsBatches bool // a transaction reaches the node only at its end
-	hasStreams   bool // it speaks libSQL's protocol
+	add       adder
+	balance   func(id int) (int, error)
+	transact  func(work func(adder) error) error
+	store     func(document) error
+	documents func(label int) ([]document, error) // in the order of their ids
 }
 
 var libraries = map[string]func(*site) client{
@@ -41,13 +38,13 @@ var libraries = map[string]func(*site) client{
 	"xorm":          xormClient,
 	"ent":           entClient,
 	"bun":           bunClient,
-	"libsql":        libsqlClient,
-	"gorqlite":      gorqliteClient,
 }
 
 const (
-	addSQL     = "UPDATE accounts SET balance = balance + ? WHERE id = ?"
-	balanceSQL = "SELECT balance FROM accounts WHERE id = ?"
+	addSQL       = "UPDATE accounts SET balance = balance + ? WHERE id = ?"
+	balanceSQL   = "SELECT balance FROM accounts WHERE id = ?"
+	storeSQL     = "INSERT INTO documents(label, body, data) VALUES (?, ?, ?)"
+	documentsSQL = "SELECT id, label, body, data FROM documents WHERE label = ? ORDER BY id"
 )
 
 type account struct {
@@ -56,6 +53,16 @@ type account struct {
 }
 
 func (account) TableName() string { return "accounts" }
+
+// document is a row whose id the database chooses. The column of its label has the type TEXT.
+type document struct {
+	ID    int `xorm:"'id' pk autoincr" bun:",pk,autoincrement"`
+	Label int
+	Body  string
+	Data  []byte
+}
+
+func (document) TableName() string { return "documents" }
 
 type transaction interface {
 	Commit() error
@@ -86,6 +93,22 @@ func sqlClient(s *site, db *sql.DB) client {
 			err = db.QueryRow(balanceSQL, id).Scan(&balance)
 			return balance, err
 		},
+		store: func(d document) error { return errorOf(db.Exec(storeSQL, d.Label, d.Body, d.Data)) },
+		documents: func(label int) (all []document, err error) {
+			rows, err := db.Query(documentsSQL, label)
+			if err != nil {
+				return nil, err
+			}
+			defer rows.Close()
+			for rows.Next() {
+				var d document
+				if err := rows.Scan(&d.ID, &d.Label, &d.Body, &d.Data); err != nil {
+					return nil, err
+				}
+				all = append(all, d)
+			}
+			return all, rows.Err()
+		},
 		transact: func(work func(adder) error) error {
 			return within(db.Begin, func(tx *sql.Tx) error { return work(with(tx.Stmt(prepared))) })
 		},
@@ -104,6 +127,13 @@ func sqlxClient(s *site) client {
 		balance: func(id int) (balance int, err error) {
 			err = db.Get(&balance, balanceSQL, id)
 			return balance, err
+		},
+		store: func(d document) error {
+			return errorOf(db.NamedExec("INSERT INTO documents(label, body, data) VALUES (:label, :body, :data)", d))
+		},
+		documents: func(label int) (all []document, err error) {
+			err = db.Select(&all, documentsSQL, label)
+			return all, err
 		},
 		transact: func(work func(adder) error) error {
 			return within(db.Beginx, func(tx *sqlx.Tx) error { return work(with(tx.NamedStmt(prepared))) })
@@ -130,6 +160,11 @@ func gormClient(db *gorm.DB) client {
 			err := db.First(&a, id).Error
 			return a.Balance, err
 		},
+		store: func(d document) error { return db.Create(&d).Error },
+		documents: func(label int) (all []document, err error) {
+			err = db.Where("label = ?", label).Order("id").Find(&all).Error
+			return all, err
+		},
 		transact: func(work func(adder) error) error {
 			return db.Transaction(func(tx *gorm.DB) error { return work(with(tx)) })
 		},
@@ -153,6 +188,11 @@ func xormClient(s *site) client {
 			var a account
 			_, err := engine.ID(id).Get(&a)
 			return a.Balance, err
+		},
+		store: func(d document) error { return errorOf(engine.Insert(&d)) },
+		documents: func(label int) (all []document, err error) {
+			err = engine.Where("label = ?", label).Asc("id").Find(&all)
+			return all, err
 		},
 		transact: func(work func(adder) error) error {
 			return errorOf(engine.Transaction(func(tx *xorm.Session) (any, error) { return nil, work(with(tx)) }))
@@ -195,6 +235,22 @@ func entClient(s *site) client {
 			defer rows.Close()
 			return entsql.ScanInt(rows)
 		},
+		store: func(d document) error {
+			create := sqlgraph.NewCreateSpec("documents", sqlgraph.NewFieldSpec("id", field.TypeInt))
+			create.SetField("label", field.TypeInt, d.Label)
+			create.SetField("body", field.TypeString, d.Body)
+			create.SetField("data", field.TypeBytes, d.Data)
+			return sqlgraph.CreateNode(ctx, db, create)
+		},
+		documents: func(label int) (all []document, err error) {
+			var rows entsql.Rows
+			if err := db.Query(ctx, documentsSQL, []any{label}, &rows); err != nil {
+				return nil, err
+			}
+			defer rows.Close()
+			err = entsql.ScanSlice(rows, &all)
+			return all, err
+		},
 		transact: func(work func(adder) error) error {
 			begin := func() (dialect.Tx, error) { return db.Tx(ctx) }
 			return within(begin, func(tx dialect.Tx) error { return work(with(entTx{tx})) })
@@ -219,65 +275,13 @@ func bunClient(s *site) client {
 			err := db.NewSelect().Model(&a).WherePK().Scan(ctx)
 			return a.Balance, err
 		},
+		store: func(d document) error { return errorOf(db.NewInsert().Model(&d).Exec(ctx)) },
+		documents: func(label int) (all []document, err error) {
+			err = db.NewSelect().Model(&all).Where("label = ?", label).Order("id").Scan(ctx)
+			return all, err
+		},
 		transact: func(work func(adder) error) error {
 			return db.RunInTx(ctx, nil, func(_ context.Context, tx bun.Tx) error { return work(with(tx)) })
-		},
-	}
-}
-
-func openLibsql(s *site) *sql.DB {
-	if s.isFile() {
-		return s.openWith("libsql", s.dsn)
-	}
-	return s.openWith("libsql", s.cluster.balance(s.T, s.node)+"?authToken="+s.token)
-}
-
-func libsqlClient(s *site) client {
-	c := sqlClient(s, openLibsql(s))
-	c.hasStreams = true
-	return c
-}
-
-func openGorqlite(s *site) *gorqlite.Connection {
-	conn, err := gorqlite.Open("http://" + s.user + ":" + s.token + "@" + s.node.Address)
-	s.check(err)
-	s.Cleanup(conn.Close)
-	return conn
-}
-
-// gorqliteClient uses database/sql for a file, which gorqlite cannot open.
-func gorqliteClient(s *site) client {
-	if s.isFile() {
-		c := sqlClient(s, s.open())
-		c.sendsBatches = true
-		return c
-	}
-	conn := openGorqlite(s)
-	statement := func(query string, args ...any) gorqlite.ParameterizedStatement {
-		return gorqlite.ParameterizedStatement{Query: query, Arguments: args}
-	}
-	return client{
-		sendsBatches: true,
-		add: func(id, amount int) error {
-			return errorOf(conn.WriteOneParameterized(statement(addSQL, amount, id)))
-		},
-		balance: func(id int) (balance int, err error) {
-			rows, err := conn.QueryOneParameterized(statement(balanceSQL, id))
-			if err == nil && rows.Next() {
-				err = rows.Scan(&balance)
-			}
-			return balance, err
-		},
-		transact: func(work func(adder) error) error {
-			var batch []gorqlite.ParameterizedStatement
-			err := work(func(id, amount int) error {
-				batch = append(batch, statement(addSQL, amount, id))
-				return nil
-			})
-			if err != nil {
-				return err
-			}
-			return errorOf(conn.WriteParameterized(batch))
 		},
 	}
 }

@@ -29,8 +29,6 @@ var migrators = map[string]func(*site) migrator{
 	"bun":            func(s *site) migrator { return bunMigrator(s, ".tx.up.sql") },
 	"goose":          gooseMigrator,
 	"golang-migrate": golangMigrator,
-	"libsql":         func(s *site) migrator { return sqlMigrator(openLibsql(s)) },
-	"gorqlite":       gorqliteMigrator,
 }
 
 // autocommitting contains the forms of migrators that begin no transaction.
@@ -176,12 +174,4 @@ func golangMigrator(s *site) migrator {
 	m, err := migrate.NewWithInstance("iofs", source, "sqlite", db)
 	s.check(err)
 	return func(version int) error { return m.Migrate(uint(version)) }
-}
-
-func gorqliteMigrator(s *site) migrator {
-	if s.isFile() {
-		return sqlMigrator(s.open())
-	}
-	conn := openGorqlite(s)
-	return func(version int) error { return errorOf(conn.Write(scripts[version])) }
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 )
 
 var errAbandoned = errors.New("the program abandons the transaction")
@@ -48,29 +47,29 @@ func (b bank) transfer(between func(adder) error) {
 // suffer returns a step that causes a fault of the cluster. A file has none, so the program rolls back there instead.
 func (b bank) suffer(fault func()) func(adder) error {
 	return func(adder) error {
-		if !b.isFile() {
-			fault()
-		} else if !b.sendsBatches {
+		if b.isFile() {
 			return errAbandoned
 		}
-		return nil
-	}
-}
-
-// survive returns a step that causes a fault of the cluster which the program does not notice.
-func (b bank) survive(fault func()) func(adder) error {
-	return func(adder) error {
-		if !b.isFile() {
-			fault()
-		}
+		fault()
 		return nil
 	}
 }
 
 func undisturbed(adder) error { return nil }
 
-// streamTimeout is the time after which a node ends an idle stream of libSQL that has no transaction.
-const streamTimeout = 10 * time.Second
+// failCommit violates a deferred foreign key. A file does not check it, so the program rolls back there instead.
+func failCommit(b bank) {
+	b.check(errorOf(b.other.Exec(`CREATE TABLE orphans(account REFERENCES accounts DEFERRABLE INITIALLY DEFERRED);
+		CREATE TRIGGER orphan AFTER UPDATE ON accounts WHEN new.balance > 1000
+		BEGIN INSERT INTO orphans VALUES (-1); END`)))
+	b.transfer(func(add adder) error {
+		b.check(add(2, 2000))
+		if b.isFile() {
+			return errAbandoned
+		}
+		return nil
+	})
+}
 
 var transactions = []struct {
 	name      string
@@ -82,13 +81,11 @@ var transactions = []struct {
 		b.transfer(func(add adder) error { return add(1, -1000) })
 		b.transfer(func(adder) error { return errAbandoned })
 	}},
+	{name: "fails to commit", run: failCommit},
 	{name: "expires", run: func(b bank) {
 		b.transfer(b.suffer(func() { // the other writer waits until the node ends the idle transaction
 			b.check(errorOf(b.other.Exec("UPDATE accounts SET balance = balance")))
 		}))
-		if b.hasStreams {
-			b.transfer(b.survive(func() { time.Sleep(streamTimeout * 3 / 2) }))
-		}
 	}},
 	{name: "loses its node", killsNode: true, run: func(b bank) { b.transfer(b.suffer(b.loseNode)) }},
 }
@@ -111,18 +108,6 @@ func TestTransactions(t *testing.T) {
 			})
 		}
 	}
-}
-
-// TestProxy proves that the transaction of a libSQL client survives the leader behind rsqld proxy.
-func TestProxy(t *testing.T) {
-	c := startCluster(t)
-	c.startProxy(t)
-	c.compare(t, func(s *site) {
-		b := openBank(s, libraries["libsql"])
-		b.transfer(func(add adder) error { return add(1, -1000) })
-		migrateTeams(s, migrators["libsql"](s), "CASCADE")
-		b.transfer(b.survive(b.loseNode))
-	})
 }
 
 // TestMigrations proves that the rebuild of a parent keeps its children, whatever their foreign key action is.
@@ -211,24 +196,18 @@ func TestMigrationsAfterFailover(t *testing.T) {
 	}
 }
 
-// TestBeginAsStatement proves that BEGIN and ROLLBACK work as statements of one sql.Conn. With DB.Exec they do not for
-// libsql-client-go: it sends each call on a new stream, and a node cannot tell its BEGIN from that of DB.Begin.
+// TestBeginAsStatement proves that BEGIN and ROLLBACK work as statements of one sql.Conn.
 func TestBeginAsStatement(t *testing.T) {
-	c := startCluster(t)
-	for name, open := range map[string]func(*site) *sql.DB{"sql": (*site).open, "libsql": openLibsql} {
-		t.Run(name, func(t *testing.T) {
-			c.compare(t, func(s *site) {
-				db := open(s)
-				conn, err := db.Conn(s.Context())
-				s.check(err)
-				for _, statement := range []string{"CREATE TABLE t AS SELECT 1", "BEGIN", "DELETE FROM t", "ROLLBACK"} {
-					s.check(errorOf(conn.ExecContext(s.Context(), statement)))
-				}
-				s.check(conn.Close())
-				s.noteRows(db, "SELECT count(*) FROM t")
-			})
-		})
-	}
+	startCluster(t).compare(t, func(s *site) {
+		db := s.open()
+		conn, err := db.Conn(s.Context())
+		s.check(err)
+		for _, statement := range []string{"CREATE TABLE t AS SELECT 1", "BEGIN", "DELETE FROM t", "ROLLBACK"} {
+			s.check(errorOf(conn.ExecContext(s.Context(), statement)))
+		}
+		s.check(conn.Close())
+		s.noteRows(db, "SELECT count(*) FROM t")
+	})
 }
 
 // TestRequestedForeignKeys proves that a rebuild keeps the children that requested foreign keys delete on a file.

@@ -21,9 +21,8 @@ type site struct {
 	seen        []string
 
 	// These are zero for a file. Clients begin at node, which is the leader.
-	cluster     *cluster
-	node        *launch.Node
-	user, token string
+	cluster *cluster
+	node    *launch.Node
 }
 
 // compare runs a scenario on a new file and in a new database of the cluster.
@@ -31,15 +30,20 @@ func (c *cluster) compare(t *testing.T, scenario func(*site)) {
 	file := &site{T: t, driver: "sqlite", dsn: "file:" + filepath.Join(t.TempDir(), "db")}
 	scenario(file)
 
-	s := &site{T: t, driver: "rsqld", cluster: c, node: c.leader(t), user: fmt.Sprint("app", c.databases.Add(1))}
-	s.node.Run(t, "database", "create", s.user)
-	s.token = strings.TrimSpace(s.node.Run(t, "user", "add", s.user, "--database", s.user))
-	s.dsn = "rsqld://" + s.token + "@" + s.node.Address
+	s := c.newSite(t)
 	scenario(s)
 
 	if got, want := strings.Join(s.seen, ""), strings.Join(file.seen, ""); got != want {
 		t.Errorf("the cluster gives\n%s\nand a file\n%s", got, want)
 	}
+}
+
+// newSite creates a database and its user.
+func (c *cluster) newSite(t *testing.T) *site {
+	node, name := c.leader(t), fmt.Sprint("app", c.databases.Add(1))
+	node.Run(t, "database", "create", name)
+	token := strings.TrimSpace(node.Run(t, "user", "add", name, "--database", name))
+	return &site{T: t, driver: "rsqld", dsn: "rsqld://" + token + "@" + node.Address, cluster: c, node: node}
 }
 
 func (s *site) isFile() bool { return s.cluster == nil }

@@ -1,16 +1,15 @@
 """The Python clients of docs/clients.md, as a process like ../node/scenarios/application.mjs."""
 
+import hashlib
 import json
 import os
 import sqlite3
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
-from urllib.parse import urlsplit
 
 import libsql_client
-import pyrqlite.dbapi2
 import sqlalchemy as sa
 import turso_serverless as dbapi
 from alembic.migration import MigrationContext
@@ -41,8 +40,12 @@ class DBAPI:
 
     @contextmanager
     def transaction(self) -> Iterator[Execute]:
-        with self.db:
+        try:
             yield self.db.execute
+            self.db.commit()
+        except Exception:
+            self.db.rollback()
+            raise
 
     def migrate(self, version: int) -> None:
         with self.transaction() as execute:
@@ -80,11 +83,12 @@ class SQLAlchemy:
                     table.alter_column("name", new_column_name="title")
 
 
-class Batches:
+class LibsqlClient:
     """A client that sends a transaction at once, and other statements alone."""
 
-    execute: Execute
-    batch: Callable[[list[Any]], object]  # takes pairs of SQL and arguments
+    def __init__(self, target: dict[str, str]) -> None:
+        db = libsql_client.create_client_sync(target["url"], auth_token=target.get("authToken"))
+        self.execute, self.batch = db.execute, db.batch
 
     @contextmanager
     def transaction(self) -> Iterator[Execute]:
@@ -96,39 +100,10 @@ class Batches:
         self.batch([(sql, ()) for sql in migration(version)])
 
 
-class LibsqlClient(Batches):
-    def __init__(self, target: dict[str, str]) -> None:
-        db = libsql_client.create_client_sync(target["url"], auth_token=target.get("authToken"))
-        self.execute, self.batch = db.execute, db.batch
+Client = DBAPI | SQLAlchemy | LibsqlClient
 
-
-class Pyrqlite(Batches):
-    def __init__(self, target: dict[str, str]) -> None:
-        url, secret = urlsplit(target["url"]), target["authToken"].split("_")[-2]
-        db = pyrqlite.dbapi2.connect(host=url.hostname, port=url.port, user=target["user"], password=secret)
-
-        def execute(sql: str, args: Sequence[int] = ()) -> Any:
-            try:
-                return db.execute(sql, args)
-            except pyrqlite.dbapi2.Error:
-                db.close()  # after an HTTP error, it would send the next request twice
-                raise
-
-        self.execute = execute
-        # Its commit() and rollback() do nothing, but the statements of one string are a transaction.
-        self.batch = lambda statements: execute("; ".join(sql for sql, _ in statements),
-                                                [arg for _, args in statements for arg in args])
-
-
-Client = DBAPI | SQLAlchemy | Batches
-
-
-def open_client(name: str, target: dict[str, str]) -> Client:
-    if name == "pyrqlite" and "path" in target:
-        return DBAPI(target)  # the package has no files
-    clients: dict[str, Callable[[dict[str, str]], Client]] = {
-        "dbapi": DBAPI, "libsql-client": LibsqlClient, "pyrqlite": Pyrqlite, "sqlalchemy": SQLAlchemy}
-    return clients[name](target)
+CLIENTS: dict[str, Callable[[dict[str, str]], Client]] = {
+    "dbapi": DBAPI, "libsql-client": LibsqlClient, "sqlalchemy": SQLAlchemy}
 
 
 def send(**answer: str) -> None:
@@ -141,8 +116,24 @@ def pause() -> None:
         raise RuntimeError("abandoned")
 
 
+def use_documents(execute: Execute, request: dict[str, Any]) -> str:
+    store, find = "insert into document values (null, ?, ?, ?)", "select body, data from document where label = ?"
+    if request["call"] == "find":
+        rows = list(execute(find + " order by id", (request["label"],)))
+        content = b"".join(row[0].encode() + row[1] for row in rows)
+        return f"{len(rows)} rows, {hashlib.sha256(content).hexdigest()}"
+    if request["call"] == "copy":
+        [row] = execute(find, (request["from"],))
+        execute(store, (request["label"], row[0], row[1]))
+    else:
+        execute(store, (request["label"], request["body"], bytes.fromhex(request["hex"])))
+    return "done"
+
+
 def work(execute: Execute, request: dict[str, Any]) -> str:
     add, log = "update account set balance = balance + ? where id = ?", "insert into entry values (?, 1)"
+    if request["call"] in ("store", "find", "copy"):
+        return use_documents(execute, request)
     if request["call"] == "read":
         return ",".join(str(row[0]) for row in execute("select balance from account order by id"))
     if request["call"] == "log":
@@ -159,7 +150,7 @@ def work(execute: Execute, request: dict[str, Any]) -> str:
 
 
 def call(db: Client, request: dict[str, Any]) -> str:
-    if isinstance(db, Batches) and request["call"] != "transfer":
+    if isinstance(db, LibsqlClient) and request["call"] != "transfer":
         return work(db.execute, request)
     with db.transaction() as execute:
         return work(execute, request)
@@ -171,7 +162,7 @@ def main() -> None:
         side, value = request["side"], "done"
         try:
             if request["call"] == "open":
-                connections[side] = open_client(sys.argv[1], request["target"])
+                connections[side] = CLIENTS[sys.argv[1]](request["target"])
             elif request["call"] == "migrate":
                 connections[side].migrate(request["version"])
             else:

@@ -4,6 +4,7 @@
 
 import { writeSync } from "node:fs";
 import { createInterface } from "node:readline";
+import { digest } from "./contract.mjs";
 
 /** @type {{open: import("./contract.mjs").Open}} */
 const { open } = await import(`./adapters/${process.argv[2]}.mjs`);
@@ -23,7 +24,7 @@ async function pause() {
 /** @type {Record<string, Awaited<ReturnType<typeof open>>>} */
 const connections = {};
 for (;;) {
-  const { side, call, target, version, entry, before } = await receive();
+  const { side, call, target, version, entry, before, label, body, hex, from } = await receive();
   const db = connections[side];
   try {
     let value = "done";
@@ -31,7 +32,12 @@ for (;;) {
     else if (call === "migrate") await db.migrate(version);
     else if (call === "read") value = (await db.accounts()).map((row) => row.balance).join();
     else if (call === "log") await db.log(entry);
-    else {
+    else if (call === "store") await db.store({ label, body, data: Buffer.from(hex, "hex") });
+    else if (call === "find") value = digest(await db.documents(label));
+    else if (call === "copy") {
+      const [original] = await db.documents(from);
+      await db.store({ label, body: original.body, data: original.data });
+    } else {
       await db.transaction(async (tx) => {
         await tx.add(1, -10);
         if (before === "a statement") await pause();

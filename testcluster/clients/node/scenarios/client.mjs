@@ -50,12 +50,15 @@ export class Client {
     await this.expect(want, "cluster", call, args);
   }
 
-  /** compare executes a statement on further connections, and returns its equal rows. @param {string} sql */
+  /** query executes a statement on a further connection. @param {Side} side @param {string} sql */
+  async query(side, sql) {
+    const db = createClient({ url: this.targets[side].address });
+    return (await db.execute(sql).finally(() => db.close())).rows.map((row) => ({ ...row }));
+  }
+
+  /** compare executes a statement on both sides, and returns its equal rows. @param {string} sql */
   async compare(sql) {
-    const [want, got] = await Promise.all(Object.values(this.targets).map(async ({ address }) => {
-      const db = createClient({ url: address });
-      return (await db.execute(sql).finally(() => db.close())).rows.map((row) => ({ ...row }));
-    }));
+    const [want, got] = await Promise.all([this.query("file", sql), this.query("cluster", sql)]);
     assert.deepEqual(got, want);
     return want;
   }

@@ -4,6 +4,11 @@
 //   account(id, name, balance DEFAULT 1)    entry(id, account REFERENCES account ON DELETE CASCADE)
 //
 // Version 2 of the schema changes the default to 2. Version 3 changes it to 3, and renames name to title.
+// The scenarios add a table that no migration knows:
+//
+//   document(id, label TEXT, body TEXT, data BLOB)
+
+import { createHash } from "node:crypto";
 
 /**
  * @typedef {object} Target A file, or a database of the cluster.
@@ -19,15 +24,29 @@
  * @property {(id: number, amount: number) => unknown} add Changes a balance.
  * @property {(id: number) => unknown} log Inserts an entry for account 1.
  *
+ * @typedef {object} Document
+ * @property {string | number} label
+ * @property {string} body
+ * @property {any} data A blob, in the type that the package returns or takes.
+ *
  * @typedef {object} Connection
  * @property {(work: (tx: Statements) => Promise<void>) => Promise<unknown>} transaction
  * @property {() => Promise<any[]>} accounts Reads the rows in the order of their ids.
+ * @property {(document: Document) => Promise<unknown>} store Inserts a row, whose id the database chooses.
+ * @property {(label: string | number) => Promise<any[]>} documents Reads those with a label, in the order of their ids.
  * @property {(version: number) => Promise<unknown>} migrate
  *
  * @typedef {(target: Target) => Promise<Statements & Connection>} Open
  */
 
 export const nameColumn = (/** @type {number} */ version) => (version < 3 ? "name" : "title");
+
+/** digest stands for the content of documents. @param {{body: string, data: any}[]} documents */
+export function digest(documents) {
+  const hash = createHash("sha256");
+  for (const { body, data } of documents) hash.update(body).update(new Uint8Array(data));
+  return `${documents.length} rows, ${hash.digest("hex")}`;
+}
 
 // The rest is for packages that take plain SQL.
 
@@ -37,6 +56,15 @@ export const selectAccounts = "SELECT id, balance FROM account ORDER BY id";
 export const statementsOf = (execute) => ({
   add: (id, amount) => execute("UPDATE account SET balance = balance + ? WHERE id = ?", [amount, id]),
   log: (id) => execute("INSERT INTO entry VALUES (?, 1)", [id]),
+});
+
+/**
+ * @param {(sql: string, args: any[]) => Promise<{rows: any[]}>} execute
+ * @returns {Pick<Connection, "store" | "documents">}
+ */
+export const documentsOf = (execute) => ({
+  store: ({ label, body, data }) => execute("INSERT INTO document VALUES (NULL, ?, ?, ?)", [label, body, data]),
+  documents: async (label) => (await execute("SELECT * FROM document WHERE label = ? ORDER BY id", [label])).rows,
 });
 
 /** batchOf collects a transaction for a package that sends it at once. @param {(tx: Statements) => unknown} work */
@@ -57,7 +85,3 @@ export function migration(version) {
   return [`CREATE TABLE rebuilt(${columns})`, "INSERT INTO rebuilt SELECT * FROM account", "DROP TABLE account",
     "ALTER TABLE rebuilt RENAME TO account"];
 }
-
-/** script returns a migration as SQLite's manual recommends it. @param {number} version */
-export const script = (version) =>
-  ["PRAGMA foreign_keys=off", "BEGIN", ...migration(version), "COMMIT", "PRAGMA foreign_keys=on"];

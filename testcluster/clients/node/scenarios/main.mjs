@@ -6,22 +6,16 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { createClient } from "@libsql/client";
 import { Client } from "./client.mjs";
-import { nameColumn } from "./contract.mjs";
+import { digest, nameColumn } from "./contract.mjs";
 import { Cluster } from "./nodes.mjs";
 
 /**
  * @typedef {object} Traits How a client differs from the rule.
  * @property {true} [python]
  * @property {true} [batches] It has no interactive transactions.
- * @property {true} [autocommits] It has no transactions, so each statement of a transfer commits alone.
- * @property {true} [closes] It closes its stream within a transaction.
- * @property {true} [failsOnce] Its first write after a failed COMMIT fails too.
- * @property {true} [hidesCommit] It reports success if COMMIT fails.
- * @property {true} [renews] It renews its connection every 10 s, and hangs for good if that fails.
- * @property {string[]} [stuck] It needs a new instance after these requests are cut off.
- * @property {true} [bareRebuild] It rebuilds a table without a transaction, and its pragma ends with its stream.
+ * @property {true} [wraps] Even a single write is a transaction.
+ * @property {true} [pushes] It rebuilds a table without a transaction, and its pragma would end with its stream.
  * @property {true} [wrongRename] Version 3 fails, also on a file.
  */
 
@@ -29,28 +23,13 @@ import { Cluster } from "./nodes.mjs";
 const known = {
   "client": {},
   "drizzle": { wrongRename: true },
-  "drizzle+push": { bareRebuild: true, wrongRename: true },
-  "knex": { stuck: ["a statement", "COMMIT", "a single write"] },
-  "knex+libsql": { failsOnce: true, stuck: ["COMMIT"] },
+  "drizzle+push": { pushes: true },
   "kysely": {},
-  "libsql": {},
-  "libsql+cache": { closes: true },
-  "mikro": { renews: true },
-  "payload": { autocommits: true, bareRebuild: true, wrongRename: true },
-  "payload+transactions": { hidesCommit: true, bareRebuild: true, wrongRename: true },
   "prisma": {},
-  "rqlite": { batches: true },
-  "sequelize": { stuck: ["a single write"] },
-  "sequelize+transaction": { stuck: ["a single write"] },
-  "serverless": {},
   "stateless": { batches: true },
-  "typeorm": {},
-  "typeorm+cache": { closes: true },
-  "typeorm+nested": {},
-  "dbapi": { python: true },
+  "dbapi": { python: true, wraps: true },
   "libsql-client": { python: true, batches: true },
-  "pyrqlite": { python: true, batches: true },
-  "sqlalchemy": { python: true },
+  "sqlalchemy": { python: true, wraps: true },
 };
 
 const names = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(known).filter((n) => !known[n].python);
@@ -88,34 +67,18 @@ async function furtherWork(c) {
   await c.compareTables();
 }
 
-/** dropCopy drops what a failed rebuild of drizzle-kit leaves outside of a transaction. @param {string} url */
-async function dropCopy(url) {
-  const db = createClient({ url });
-  await db.execute("DROP TABLE __new_account").finally(() => db.close());
-}
-
-/**
- * rebuildUnchecked proves that the cluster refuses a rebuild and keeps all rows, and then follows docs/clients.md.
- * @param {Client} c @param {number} version
- */
-async function rebuildUnchecked(c, version) {
-  const { address, user: database } = c.targets.cluster;
-  await c.expect("done", "file", "migrate", { version });
-  await c.expect("failed", "cluster", "migrate", { version });
-  assert.match(c.error, /have lost their parents/);
-  await c.compareTables();
-
-  await dropCopy(address);
-  cluster.set(`sql.foreign_keys.${database}=off`);
-  await c.expect("done", "cluster", "migrate", { version });
-  cluster.set(`sql.foreign_keys.${database}=on`);
+/** refusePush proves that a push stops before its rebuild, and leaves nothing behind. @param {Client} c */
+async function refusePush(c) {
+  await c.expect("failed", "cluster", "migrate", { version: 2 });
+  assert.match(c.error, /no write follows|HTTP status 400/);
+  await c.compare("SELECT name, sql FROM sqlite_schema ORDER BY name");
+  await furtherWork(c);
 }
 
 /** @param {Client} c @param {number} version */
 async function migrate(c, version) {
   const children = await c.compareTables(), fails = version === 3 && known[c.name].wrongRename;
-  if (known[c.name].bareRebuild && !fails) await rebuildUnchecked(c, version);
-  else await c.both(fails ? "failed" : "done", "migrate", { version });
+  await c.both(fails ? "failed" : "done", "migrate", { version });
   assert.deepEqual(await c.compareTables(), children);
   if (fails) return assert.match(c.error, /no such column/);
   const added = await c.compare(`INSERT INTO account(id) VALUES (${10 + version}) RETURNING balance`);
@@ -130,17 +93,13 @@ async function replay(c) {
   await c.expect("done", "cluster", "open", { target });
   await c.expect("failed", "cluster", "migrate", { version: 3 });
   assert.match(c.error, /no such column/);
-  if (known[c.name].bareRebuild) await dropCopy(target.address);
   cluster.set(`sql.quoted_strings.${user}=on`);
   await c.expect("done", "cluster", "migrate", { version: 3 });
   await c.expect("done", "cluster", "open");
 }
 
 /** isOpen says whether the nodes hold a transaction while a transfer pauses. @param {Client} c */
-const isOpen = (c) => !known[c.name].batches && !known[c.name].autocommits;
-
-/** reportOfLoss is what a client answers if its transfer is lost. @param {Client} c @param {string} before */
-const reportOfLoss = (c, before) => (before === "COMMIT" && known[c.name].hidesCommit ? "done" : "failed");
+const isOpen = (c) => !known[c.name].batches;
 
 /**
  * interrupt causes a fault while all clients are in a transaction. If the cluster loses it, the application abandons
@@ -157,14 +116,95 @@ async function interrupt(t, what, before, loses, fault) {
   }));
   const result = await fault();
   await each(t, `a transaction ${what} before ${before}`, async (c) => {
-    await c.expect(loses && isOpen(c) ? reportOfLoss(c, before) : "done", "cluster", "continue");
-    if (loses && before === "COMMIT" && known[c.name].failsOnce) {
-      assert.notEqual(await c.call("cluster", "read"), "failed");
-      await c.expect("failed", "cluster", "log", { entry: ++entries });
-    }
+    await c.expect(loses && isOpen(c) ? "failed" : "done", "cluster", "continue");
     await furtherWork(c);
   });
   return result;
+}
+
+/** failCommit violates a deferred foreign key. The file does not get the transaction. @param {Client} c */
+async function failCommit(c) {
+  await c.compare("CREATE TABLE orphan(account REFERENCES account(id) DEFERRABLE INITIALLY DEFERRED)");
+  await c.compare("CREATE TRIGGER o AFTER INSERT ON entry WHEN new.id < 0 BEGIN INSERT INTO orphan VALUES (-1); END");
+  await c.expect("paused", "cluster", "transfer", { entry: -1, before: "COMMIT" });
+  await c.expect("failed", "cluster", "continue");
+  assert.match(c.error, /foreign key/i);
+  await furtherWork(c);
+}
+
+/** values proves that large and awkward values arrive whole. @param {import("node:test").TestContext} t */
+async function values(t) {
+  const allBytes = Buffer.from(Array.from({ length: 256 }, (_, i) => i));
+  /** @param {Client} c @param {string | number} label @param {string} body @param {Buffer} data */
+  async function store(c, label, body, data) {
+    await c.both("done", "store", { label, body, hex: data.toString("hex") });
+    await c.both(digest([{ body, data }]), "find", { label });
+    const stored = await c.compare(`SELECT label, body, typeof(data) AS type, hex(data) AS hex FROM document
+      ORDER BY id DESC LIMIT 1`);
+    assert.ok(stored[0].body === body && stored[0].hex === data.toString("hex").toUpperCase(), "the row differs");
+    assert.equal(stored[0].type, "blob");
+    return stored[0].label;
+  }
+
+  await each(t, "a result of 1 MB", async (c) => {
+    await c.compare("CREATE TABLE document(id INTEGER PRIMARY KEY, label TEXT, body TEXT, data BLOB)");
+    await c.compare(`WITH n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n LIMIT 10000)
+      INSERT INTO document SELECT NULL, 'many', printf('%0100d', i), x'00' FROM n`);
+    const rows = Array.from({ length: 10_000 }, (_, i) => ({ body: String(i).padStart(100, "0"), data: [0] }));
+    await c.both(digest(rows), "find", { label: "many" });
+  });
+  await each(t, "a value of 1 MB", (c) => store(c, "large", "Zürich 東".repeat(100_000), Buffer.alloc(1e6, allBytes)));
+  await each(t, "a blob is read and written back", async (c) => {
+    await store(c, "original", "", allBytes);
+    await c.both("done", "copy", { from: "original", label: "copy" });
+    const copies = await c.compare(`SELECT data = x'${allBytes.toString("hex")}' AS equal FROM document
+      WHERE label = 'copy'`);
+    assert.deepEqual(copies, [{ equal: 1 }]);
+  });
+  await each(t, "a number in a text column", async (c) => {
+    assert.equal(await store(c, 8001, "", allBytes), known[c.name].python ? "8001" : "8001.0");
+  });
+}
+
+/**
+ * insertsUnderFire proves that no client sends a write twice. No key of these rows would hide that.
+ * @param {import("node:test").TestContext} t
+ */
+async function insertsUnderFire(t) {
+  /** @param {Client} c @param {string} label */
+  const stored = async (c, label) =>
+    (await c.query("cluster", `SELECT body FROM document WHERE label = '${label}'`)).map((row) => row.body);
+  let isOver = false;
+  async function kill() {
+    for (let i = 0; i < 3; i++) {
+      await cluster.use(true);
+      await sleep(1000);
+      await (await cluster.killLeader()).start();
+    }
+  }
+  await Promise.all([kill().finally(() => { isOver = true; }), each(t, "leaders are killed under inserts", async (c) => {
+    const acknowledged = [];
+    for (let i = 0; !isOver; i++) {
+      const body = String(i);
+      if (await c.call("cluster", "store", { label: "kill", body, hex: "00" }) === "done") acknowledged.push(body);
+      else assert.ok(!proxied, c.error);
+    }
+    const bodies = await stored(c, "kill"), distinct = new Set(bodies);
+    assert.equal(bodies.length, distinct.size, "an insert was stored twice");
+    assert.deepEqual(acknowledged.filter((body) => !distinct.has(body)), [], "acknowledged inserts are lost");
+    assert.ok(acknowledged.length > 0, "no insert has succeeded");
+    await furtherWork(c);
+  })]);
+  if (proxied) return;
+
+  // A kill seldom falls between a commit and its answer, so the balancer produces that case.
+  await each(t, "the answer to an insert is lost", async (c) => {
+    cluster.unanswered = known[c.name].wraps ? /\bcommit\b/i : /insert/i;
+    await c.expect("failed", "cluster", "store", { label: "lost", body: "once", hex: "00" });
+    assert.equal(cluster.unanswered, undefined, "no answer was lost");
+    assert.deepEqual(await stored(c, "lost"), ["once"]);
+    await furtherWork(c);
+  }, { concurrency: false });
 }
 
 test("clients", async (t) => {
@@ -189,12 +229,8 @@ test("clients", async (t) => {
   });
   await each(t, "a transfer with a statement that was prepared earlier", async (c) => {
     await c.both("done", "log", { entry: ++entries });
-    if (!known[c.name].closes) return furtherWork(c);
-    await c.expect("failed", "cluster", "transfer", { entry: ++entries });
-    await c.compareTables();
+    await furtherWork(c);
   });
-  for (const c of clients) if (known[c.name].closes) clients.delete(c);
-
   await each(t, "a transaction violates a constraint", async (c) => {
     const entry = ++entries;
     await c.both("done", "log", { entry });
@@ -202,10 +238,16 @@ test("clients", async (t) => {
     assert.match(c.error, /unique/i);
     await furtherWork(c);
   });
+  const pushing = [...clients].filter((c) => known[c.name].pushes);
+  await each(t, "a push changes a column of a parent", refusePush, { among: pushing });
+  for (const c of pushing) clients.delete(c);
   await each(t, "a migration changes a column of a parent", (c) => migrate(c, 2));
   await each(t, "a migration also renames a column", (c) => migrate(c, 3));
-  const among = [...clients].filter((c) => ["drizzle", "payload"].includes(c.name)); // those with files of migrations
+  const among = [...clients].filter((c) => known[c.name].wrongRename);
   await each(t, "an empty database runs all migrations", replay, { among });
+  await each(t, "a commit fails", failCommit);
+  await values(t);
+  await insertsUnderFire(t);
 
   for (const before of ["a statement", "COMMIT"]) {
     await interrupt(t, "pauses", before, false, () => sleep(expiry));
@@ -270,29 +312,14 @@ async function cutRequests(t) {
   for (const request of ["a statement", "COMMIT", "a single write"]) {
     await cluster.use(true);
     const single = request === "a single write";
-    const among = [...clients].filter((c) => single || !known[c.name].autocommits);
     await each(t, `${request} is cut off`, async (c) => {
       const args = { entry: ++entries, before: request };
       if (!single) await c.expect("paused", "cluster", "transfer", args);
-      cluster.cut = single ? /insert/i : /"sql|insert/i; // a single write may follow a renewal
-      await c.expect(reportOfLoss(c, request), "cluster", single ? "log" : "continue", args);
+      cluster.cut = single ? /insert/i : /"sql|insert/i;
+      await c.expect("failed", "cluster", single ? "log" : "continue", args);
       assert.equal(cluster.cut, undefined, "no request was cut off");
-    }, { concurrency: false, among });
+    }, { concurrency: false });
     await (await cluster.killLeader()).start();
-    await each(t, "further work", async (c) => {
-      if (known[c.name].stuck?.includes(request)) {
-        await c.expect("failed", "cluster", "read");
-        await c.expect("done", "cluster", "open");
-      }
-      await furtherWork(c);
-    });
+    await each(t, "further work", furtherWork);
   }
-
-  await each(t, "the renewal of a connection is cut off", async (c) => {
-    await sleep(expiry);
-    cluster.cut = /pragma/i;
-    await c.expect("failed", "cluster", "read");
-    assert.equal(cluster.cut, undefined, "no request was cut off");
-    assert.equal(await Promise.race([c.call("cluster", "read"), sleep(3000, "hangs")]), "hangs");
-  }, { concurrency: false, among: [...clients].filter((c) => known[c.name].renews) });
 }

@@ -73,6 +73,11 @@ export class Cluster {
    * @type {RegExp | undefined}
    */
   cut;
+  /**
+   * The next request whose body matches is executed, but its connection breaks before the answer.
+   * @type {RegExp | undefined}
+   */
+  unanswered;
   #admin = "";
   /** @type {Node | undefined} */
   #proxy;
@@ -84,6 +89,12 @@ export class Cluster {
       return;
     }
     request(`http://${this.nodes[0].address}${url}`, { method, headers }, (answer) => {
+      if (this.unanswered?.test(body)) {
+        this.unanswered = undefined;
+        answer.resume().on("end", () => outgoing.destroy());
+        return;
+      }
+      answer.on("error", (error) => outgoing.destroy(error));
       answer.pipe(outgoing.writeHead(Number(answer.statusCode), answer.headers));
     }).on("error", (error) => outgoing.destroy(error)).end(body);
   });
@@ -134,8 +145,8 @@ export class Cluster {
   /** killLeader returns the killed node when the others have a new leader. */
   async killLeader() {
     const leader = await this.#leader();
-    await this.use(false);
-    await leader.kill();
+    await leader.kill(); // first, so that the requests which it is serving break
+    this.nodes = [...this.nodes.filter((node) => node !== leader), leader];
     await this.nodes[0].until("has a new leader", async () => (await this.#leader()) !== leader);
     return leader;
   }

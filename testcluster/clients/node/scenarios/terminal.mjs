@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 
-// drizzle-kit, which Payload uses too, asks only at a terminal whether a column was renamed.
+// drizzle-kit asks only at a terminal whether a column was renamed.
 const terminal = "data:text/javascript,process.stdin.isTTY=process.stdout.isTTY=true;process.stdin.setRawMode=()=>{}";
 
 /** The keys that select the second item of a menu. */

@@ -16,14 +16,15 @@ async function run(db, ...texts) {
 }
 
 /**
- * Kysely cannot change a column of SQLite, and its Migrator begins no transaction. A file needs the pragma. On the
- * cluster, the pragma ends with its stream, so the rebuild is refused unless it is a transaction.
+ * Kysely cannot change a column of SQLite, and its Migrator begins no transaction. A file needs the pragma. The cluster
+ * refuses it, because it would end with its stream, and refuses a rebuild that is no transaction.
  * @param {number} version @param {boolean} isRemote @returns {import("kysely").Migration}
  */
 const rebuild = (version, isRemote) => ({
   async up(db) {
-    await run(db, "PRAGMA foreign_keys=off");
-    if (isRemote && version === 2) {
+    if (!isRemote) await run(db, "PRAGMA foreign_keys=off");
+    else if (version === 2) {
+      await assert.rejects(run(db, "PRAGMA foreign_keys=off"), /no write follows|HTTP status 400/);
       await assert.rejects(run(db, ...migration(version)), /have lost their parents/);
       await run(db, "DROP TABLE rebuilt");
     }
@@ -40,6 +41,8 @@ export async function open({ url, authToken, path }) {
   return {
     ...statements(db),
     accounts: () => db.selectFrom("account").selectAll().orderBy("id").execute(),
+    store: (document) => db.insertInto("document").values(document).execute(),
+    documents: (label) => db.selectFrom("document").selectAll().where("label", "=", label).orderBy("id").execute(),
     transaction: (work) => db.transaction().execute((tx) => work(statements(tx))),
     async migrate() {
       const { error } = await new Migrator({ db, provider }).migrateUp();

@@ -34,9 +34,17 @@ const schema = (version, name) => `
     parent  account @relation(fields: [account], references: [id], onDelete: Cascade)
   }`;
 
+const documentModel = `
+  model document {
+    id    Int @id @default(autoincrement())
+    label String
+    body  String
+    data  Bytes
+  }`;
+
 /** @param {string} dir */
 function generate(dir) {
-  writeFileSync(join(dir, "schema.prisma"), schema(1, "name"));
+  writeFileSync(join(dir, "schema.prisma"), schema(1, "name") + documentModel);
   symlinkSync(resolve("node_modules"), join(dir, "node_modules"));
   // With these variables it downloads no engine, and looks for no update.
   const env = { ...process.env, PRISMA_SCHEMA_ENGINE_BINARY: "/usr/bin/true", CHECKPOINT_DISABLE: "1" };
@@ -68,6 +76,13 @@ export async function open({ url, authToken, path, dir }) {
   return {
     ...statements(db),
     accounts: () => db.account.findMany({ select: { balance: true }, orderBy: { id: "asc" } }),
+    // Only a raw query takes a number for a text column.
+    store: ({ label, body, data }) => (typeof label === "number" ?
+      db.$executeRaw`INSERT INTO document VALUES (NULL, ${label}, ${body}, ${data})` :
+      db.document.create({ data: { label, body, data } })),
+    documents: (label) => (typeof label === "number" ?
+      db.$queryRaw`SELECT * FROM document WHERE label = ${label} ORDER BY id` :
+      db.document.findMany({ where: { label }, orderBy: { id: "asc" } })),
     transaction: (work) => db.$transaction((/** @type {unknown} */ tx) => work(statements(tx)), limits),
     async migrate(version) {
       const filters = { externalTables: [], externalEnums: [] };

@@ -1,7 +1,7 @@
 // @ts-check
 import { createClient } from "libsql-stateless-easy";
-import { batchOf, migration, selectAccounts, statementsOf } from "../contract.mjs";
-import { open as openFile } from "./libsql.mjs";
+import { batchOf, documentsOf, migration, selectAccounts, statementsOf } from "../contract.mjs";
+import { open as openFile } from "./client.mjs";
 
 /** @type {import("../contract.mjs").Open} */
 export async function open(target) {
@@ -9,6 +9,7 @@ export async function open(target) {
   const db = createClient(target);
   return {
     ...statementsOf((sql, args) => db.execute({ sql, args })),
+    ...documentsOf((sql, args) => db.execute({ sql, args })),
     accounts: async () => (await db.execute(selectAccounts)).rows,
     migrate: (version) => db.migrate(migration(version)),
     transaction: async (work) => db.batch(await batchOf(work), "write"),
