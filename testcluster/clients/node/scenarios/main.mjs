@@ -70,7 +70,7 @@ async function furtherWork(c) {
 /** refusePush proves that a push stops before its rebuild, and leaves nothing behind. @param {Client} c */
 async function refusePush(c) {
   await c.expect("failed", "cluster", "migrate", { version: 2 });
-  assert.match(c.error, /no write follows|HTTP status 400/);
+  assert.match(c.error, /no write follows/);
   await c.compare("SELECT name, sql FROM sqlite_schema ORDER BY name");
   await furtherWork(c);
 }
@@ -182,7 +182,8 @@ async function insertsUnderFire(t) {
       await (await cluster.killLeader()).start();
     }
   }
-  await Promise.all([kill().finally(() => { isOver = true; }), each(t, "leaders are killed under inserts", async (c) => {
+  const killing = kill().finally(() => { isOver = true; });
+  await Promise.all([killing, each(t, "leaders are killed under inserts", async (c) => {
     const acknowledged = [];
     for (let i = 0; !isOver; i++) {
       const body = String(i);

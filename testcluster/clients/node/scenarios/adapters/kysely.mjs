@@ -24,7 +24,7 @@ const rebuild = (version, isRemote) => ({
   async up(db) {
     if (!isRemote) await run(db, "PRAGMA foreign_keys=off");
     else if (version === 2) {
-      await assert.rejects(run(db, "PRAGMA foreign_keys=off"), /no write follows|HTTP status 400/);
+      await assert.rejects(run(db, "PRAGMA foreign_keys=off"), /no write follows/);
       await assert.rejects(run(db, ...migration(version)), /have lost their parents/);
       await run(db, "DROP TABLE rebuilt");
     }
