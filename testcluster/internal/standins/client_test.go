@@ -31,6 +31,9 @@ func TestClientCopy(t *testing.T) {
 	if modules := run(t, dir, nil, "go", "list", "-m", "all"); strings.Contains(modules, "minio") {
 		t.Errorf("the program has the dependencies of a node:\n%s", modules)
 	}
+	if text := run(t, dir, nil, "go", "list", "-m", "golang.org/x/text"); text != "golang.org/x/text v0.14.0\n" {
+		t.Errorf("the program is raised to %s", text)
+	}
 	dsn := fmt.Sprintf(startCluster(t, "shop"), "shop")
 	program := builderIn(dir, []string{"CGO_ENABLED=0"})(t, "")
 	printed := run(t, t.TempDir(), []string{"RSQLD_FILES=shop.db=" + dsn}, program, "shop.db", dsn)
