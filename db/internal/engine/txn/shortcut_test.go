@@ -138,9 +138,11 @@ release s`, "\n")
 	d, v := open(t, model.NewestVersion), model.SessionValues{ForeignKeys: true}
 	d.script(schema)
 	txn.SetViewAfter(d.Manager, viewAfter)
-	plain, err := sqlite.Open(":memory:", sqlite.Options{Create: true})
+	// A statement journal makes FTS5 write its pending rows, which changes() counts. So both sides need the same journals.
+	plain, err := sqlite.Open(":memory:", sqlite.Options{Create: true, WholeStatements: true})
 	d.check(err)
 	defer func() { d.check(plain.Close()) }()
+	plain.SetAuthorizer("all", func(sqlite.Action) (permit sqlite.Decision) { return permit })
 	d.check(plain.Exec("pragma foreign_keys = on;" + schema))
 	for range 600 / length {
 		x := d.begin(true, v)
