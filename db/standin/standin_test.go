@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	rsqld "github.com/rsqld/rsqld/db/driver"
 )
@@ -68,16 +69,49 @@ func TestCommand(t *testing.T) {
 }
 
 func TestDefaults(t *testing.T) {
-	c, err := configOf("rsqld://h")
+	c, _, err := parseEntry("rsqld://h")
 	if err != nil || c.Level != rsqld.LevelLinearizable || c.TxLock != "standin" || *c.ForeignKeys ||
 		!c.RepeatTransactions {
 		t.Errorf("the defaults are %+v (%v)", c, err)
 	}
-	if c, err := configOf("rsqld://h?repeat_transactions=false&level=session"); err != nil || c.RepeatTransactions || c.Level != "session" {
+	if c, _, err := parseEntry("rsqld://h?repeat_transactions=false&level=session"); err != nil || c.RepeatTransactions || c.Level != "session" {
 		t.Errorf("the keys give %+v (%v)", c, err)
 	}
-	if _, err := configOf("rsqld://h?time_format=plain"); err == nil {
+	if _, _, err := parseEntry("rsqld://h?time_format=plain"); err == nil {
 		t.Error("a key without an effect is accepted")
+	}
+}
+
+// An entry and a shared cache only raise a program's busy timeout, and give its requests no deadline.
+func TestLeastWait(t *testing.T) {
+	const s = time.Second
+	for _, test := range []struct {
+		entry, name   string
+		cacheRefuses  bool
+		program, want time.Duration
+	}{
+		{program: s, want: s},
+		{entry: "_busy_timeout=60000", program: 5 * s, want: 60 * s},
+		{entry: "_busy_timeout=60000", want: 60 * s},
+		{entry: "_busy_timeout=2000", program: 5 * s, want: 5 * s},
+		{entry: "_busy_timeout=2000"},
+		{name: "cache=shared", program: s, want: 10 * s},
+		{name: "cache=shared", program: 20 * s, want: 20 * s},
+		{name: "cache=shared", cacheRefuses: true, program: s, want: s},
+		{name: "cache=shared", entry: "_busy_timeout=2000", program: s, want: 10 * s},
+	} {
+		config, w, err := parseEntry("rsqld://h?" + test.entry)
+		name, nameErr := ParseName("file:app.db?" + test.name)
+		if err != nil || nameErr != nil {
+			t.Fatal(err, nameErr)
+		}
+		name.Traits.CacheRefuses = test.cacheRefuses
+		if got := w.of(name).raise(test.program); got != test.want || config.BusyTimeout != 0 || config.Timeout != 0 {
+			t.Errorf("%+v: waits for %v with %+v", test, got, config)
+		}
+	}
+	if _, _, err := parseEntry("rsqld://h?_busy_timeout=60s"); err == nil {
+		t.Error("a duration is accepted as a number of milliseconds")
 	}
 }
 
