@@ -177,12 +177,10 @@ func TestProxyRepeatedCommit(t *testing.T) {
 	})
 }
 
-// After a lost pragma, the proxy examines each write with EXPLAIN, whose rows differ between nodes.
-func TestProxyRepeatsAfterLostPragma(t *testing.T) {
+// The rows of EXPLAIN differ between nodes, which must not prevent a replay.
+func TestProxyRepeatsExplain(t *testing.T) {
 	withProxy(t, func(c *whole.Cluster, a *application) {
 		a.must("begin", "create table undone(a)", "rollback")
-		a.send("POST", "/v2/pipeline", pipelineOf("", "pragma foreign_keys=off"))
-		a.stream = ""
 		a.must("begin", "explain select * from json_each('1')", "insert into t values(1)")
 		c.Leader().Kill()
 		a.must("commit")

@@ -8,7 +8,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
-	"unicode/utf8"
+
+	"github.com/rsqld/rsqld/db/httpapi/internal/jsontext"
 )
 
 // maxConditionDepth is the maximum depth of nested conditions.
@@ -96,8 +97,8 @@ type step struct {
 
 // decode decodes and checks the body of a request.
 func decode(body []byte, into content) error {
-	if !utf8.Valid(body) { // the decoder would replace the invalid bytes
-		return errors.New("the body is not valid UTF-8: convert its texts, or send other bytes as a blob")
+	if err := jsontext.Check(body); err != nil {
+		return err
 	}
 	err := json.Unmarshal(body, into)
 	var syntax *json.SyntaxError
