@@ -3,10 +3,12 @@
 package db_test
 
 import (
+	"context"
 	"database/sql"
 	"math"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/rsqldtest"
 )
 
@@ -23,6 +25,8 @@ func TestAllocations(t *testing.T) {
 	}
 	check(pool.Exec(`CREATE TABLE note(id INTEGER PRIMARY KEY, owner INTEGER, body TEXT);
 		WITH n(i) AS (SELECT 1 UNION SELECT i + 1 FROM n WHERE i < 2000) INSERT INTO note SELECT i, i, 'note ' || i FROM n`))
+	const byKey = "SELECT owner FROM note WHERE id = ?"
+	session := driver.WithLevel(context.Background(), driver.LevelSession)
 	var owner int64
 	var body string
 	for _, test := range []struct {
@@ -31,9 +35,10 @@ func TestAllocations(t *testing.T) {
 		run  func()
 	}{
 		{"a write", 76, func() { check(pool.Exec("INSERT INTO note(owner, body) VALUES (?, ?)", 1000, "a note")) }},
-		{"a read", 31, func() { check(nil, pool.QueryRow("SELECT owner FROM note WHERE id = ?", 1000).Scan(&owner)) }},
-		{"a read of 100 rows", 331, func() {
-			rows, err := pool.Query("SELECT owner, body FROM note WHERE id > ? LIMIT 100", 1000)
+		{"a read", 37, func() { check(nil, pool.QueryRow(byKey, 1000).Scan(&owner)) }},
+		{"a read at level session", 31, func() { check(nil, pool.QueryRowContext(session, byKey, 1000).Scan(&owner)) }},
+		{"a read of 100 rows at level session", 331, func() {
+			rows, err := pool.QueryContext(session, "SELECT owner, body FROM note WHERE id > ? LIMIT 100", 1000)
 			for check(nil, err); rows.Next(); {
 				check(nil, rows.Scan(&owner, &body))
 			}

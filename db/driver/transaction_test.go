@@ -111,11 +111,11 @@ func TestBegin(t *testing.T) {
 				ctx, cancel = context.WithTimeout(ctx, test.deadline)
 				defer cancel()
 			}
-			if err := c.BeginTransaction(ctx, TxOptions{ReadOnly: true, Level: LevelLocal}); err != nil {
+			if err := c.BeginTransaction(ctx, TxOptions{ReadOnly: true, Level: LevelSession}); err != nil {
 				t.Fatal(err)
 			}
 			b := f.nodes[0].requests[1].GetBegin()
-			if !b.ReadOnly || b.Level != sqlpb.Level_LEVEL_LOCAL || b.MinIndex != 7 || b.MaxStalenessMs != 1000 || b.TimeoutMs != test.want {
+			if !b.ReadOnly || b.Level != sqlpb.Level_LEVEL_SESSION || b.MinIndex != 7 || b.MaxStalenessMs != 1000 || b.TimeoutMs != test.want {
 				t.Errorf("busy timeout %v and deadline %v: %v", test.busy, test.deadline, b)
 			}
 		})

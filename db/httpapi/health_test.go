@@ -19,7 +19,8 @@ func TestMetrics(t *testing.T) {
 	s.expect("GET", "/sql", statement(token, "create table t(a)"), http.StatusBadRequest, "may not write")
 	_, body := s.send("GET", "/metrics", bearer(token))
 	for _, want := range []string{
-		`rsqld_requests_total{level="session",result="ok",type="read"} 1`, `rsqld_requests_total{level="session",result="denied",type="write"} 1`,
+		`rsqld_requests_total{level="linearizable",result="ok",type="read"} 1`,
+		`rsqld_requests_total{level="linearizable",result="denied",type="write"} 1`,
 		`rsqld_request_duration_seconds_count{type="read"} 1`, `rsqld_role{role="leader"} 1`, "rsqld_leader_known 1", "rsqld_voters 1",
 		"rsqld_log_sync_duration_seconds_count", "go_goroutines", "rsqld_commit_duration_seconds_bucket",
 	} {

@@ -59,10 +59,10 @@ func TestInboxRefusesProposals(t *testing.T) {
 // Reads share a round until the loop takes it. Later reads need a new one.
 func TestReadersShareARoundUntilItIsTaken(t *testing.T) {
 	b := newInbox(Limits{})
-	first, _, _ := b.read()
-	second, _, _ := b.read()
+	first, _ := b.read()
+	second, _ := b.read()
 	taken := b.takeRead()
-	third, _, _ := b.read()
+	third, _ := b.read()
 	if first != second || taken != first || third == first {
 		t.Errorf("rounds %p, %p, taken %p, then %p", first, second, taken, third)
 	}

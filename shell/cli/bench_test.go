@@ -35,7 +35,7 @@ func benchWorld(args ...string) *world {
 func TestBenchWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := benchWorld("--clients", "4", "--duration", "2s", "--batch", "10")
-		w.expect(t, 0, "write: clients=4 batch=10 level=session seconds=2.0 ops=8000 ops/s=4000 rows/s=40000 p50=1.00ms p95=1.00ms p99=1.00ms p99.9=1.00ms max=1.00ms errors=0\n", "")
+		w.expect(t, 0, "write: clients=4 batch=10 level=linearizable seconds=2.0 ops=8000 ops/s=4000 rows/s=40000 p50=1.00ms p95=1.00ms p99=1.00ms p99.9=1.00ms max=1.00ms errors=0\n", "")
 		first, last := w.cluster.seen[0].SQL, w.cluster.seen[len(w.cluster.seen)-1].SQL
 		table := strings.Fields(strings.ReplaceAll(first, "(", " "))[2]
 		if !strings.HasPrefix(first, "CREATE TABLE rsqld_bench_") || last != "DROP TABLE "+table {
@@ -101,7 +101,7 @@ func TestBenchMixed(t *testing.T) {
 func TestBenchBulk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := benchWorld("--workload", "bulk", "--clients", "1", "--duration", "1s")
-		if code := w.run(); code != 0 || !strings.HasPrefix(w.out.String(), "bulk: clients=1 batch=1000 level=session seconds=1.0 ops=1000 ops/s=1000 rows/s=1000000 ") {
+		if code := w.run(); code != 0 || !strings.HasPrefix(w.out.String(), "bulk: clients=1 batch=1000 level=linearizable seconds=1.0 ops=1000 ops/s=1000 rows/s=1000000 ") {
 			t.Errorf("exit code %d: %s%s", code, w.out.String(), w.err.String())
 		}
 		if second := w.cluster.seen[2]; len(second.Args) != 1000 || !second.Atomic {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -184,7 +185,8 @@ func (b *benchmark) measure(ctx context.Context, workers []*worker) *benchResult
 	b.watch(ctx, warm, end)
 	group.Wait()
 	seconds := time.Since(warm).Seconds() // until the end of the last request, which counts too
-	result := &benchResult{Workload: b.workload, Clients: b.clients, Batch: b.batch, Level: b.level, Seconds: max(seconds, 1e-3),
+	result := &benchResult{Workload: b.workload, Clients: b.clients, Batch: b.batch, Seconds: max(seconds, 1e-3),
+		Level:   cmp.Or(b.level, string(driver.LevelLinearizable)),
 		ByClass: map[string]int64{}}
 	if len(b.databases) > 1 {
 		result.Databases = len(b.databases)

@@ -2,6 +2,7 @@ package repl
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -57,7 +58,8 @@ func newFake() *fakeClient {
 }
 
 func (f *fakeClient) Execute(ctx context.Context, request driver.Request) (Results, error) {
-	f.seen = append(f.seen, fmt.Sprintf("%s: %.90s %.90s", request.Level, request.SQL, fmt.Sprint(request.Args)))
+	f.seen = append(f.seen, fmt.Sprintf("%s: %.90s %.90s", cmp.Or(request.Level, "default"), request.SQL,
+		fmt.Sprint(request.Args)))
 	if f.onExecute != nil {
 		if err := f.onExecute(ctx, request); err != nil {
 			return nil, err

@@ -50,8 +50,8 @@ func writeFile(t *testing.T, dir, name, content string) string {
 func TestLineEnds(t *testing.T) {
 	const script = "SELECT 'a\r\nb\rc';\r\n.mode csv\r\nSELECT 2;\r\n"
 	for name, want := range map[string][]string{
-		"d.sql": {"session: SELECT 'a\nb\rc'; []", "session: SELECT 2; []"},
-		"":      {"session: SELECT 'a\r\nb\rc'; []", "session: SELECT 2; []"},
+		"d.sql": {"default: SELECT 'a\nb\rc'; []", "default: SELECT 2; []"},
+		"":      {"default: SELECT 'a\r\nb\rc'; []", "default: SELECT 2; []"},
 	} {
 		client := newFake()
 		client.prefix["SELECT"] = &answer{}
@@ -85,7 +85,7 @@ func TestScriptForms(t *testing.T) {
 		client.prefix["SELECT"], client.prefix["UPDATE"] = &answer{}, &answer{err: errors.New("refused")}
 		err := runScript(t, newShell(t, Options{Client: client, Stdin: strings.NewReader(script), Stderr: &said}), ".read -")
 		if (err != nil) != (refusal != "") || !strings.Contains(said.String(), refusal) ||
-			err == nil && !slices.Equal(client.seen, []string{"session: SELECT 'é'; []"}) {
+			err == nil && !slices.Equal(client.seen, []string{"default: SELECT 'é'; []"}) {
 			t.Errorf("%q: executed %q, %v: %s", script, client.seen, err, &said)
 		}
 	}

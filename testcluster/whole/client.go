@@ -24,6 +24,9 @@ type Client struct {
 	conn      *driver.Conn
 	tap       *Tap
 	requests  int
+	// newest is the level of reads that must see every acknowledged write. It is empty, and so the default of the
+	// driver, unless the configuration has changed that.
+	newest driver.Level
 	// thinks reports that the client is sometimes idle in a transaction for a long time.
 	thinks bool
 	// deadlines is zero unless the client belongs to Cluster.Load.
@@ -57,6 +60,9 @@ func (c *Cluster) newClient(config driver.Config, nodes ...int) *Client {
 	}
 	tap := &Tap{sent: make(map[string]uint64), tally: c.Tally}
 	program := Client{cluster: c, connector: c.connector(tap, config, nodes...), tap: tap, seen: new(atomic.Int64)}
+	if config.ReadLevel() != driver.LevelLinearizable {
+		program.newest = driver.LevelLinearizable
+	}
 	return program.newSibling(c.ledgerOf(config.Database))
 }
 
@@ -70,6 +76,7 @@ func (c *Client) Sibling() *Client {
 // newSibling returns a client of the same Connector that has no session yet.
 func (c *Client) newSibling(ledger *Ledger) *Client {
 	s := &Client{cluster: c.cluster, ledger: ledger, name: c.cluster.Ledger.newClient(), connector: c.connector, tap: c.tap, seen: c.seen}
+	s.newest = c.newest
 	ledger.addSession(s)
 	return s
 }

@@ -28,7 +28,7 @@
 //   - Each answer belongs to its request: the id of its row, its rows, its number of results.
 //   - No correct request has an error that blames the request.
 //   - A session sees its own writes, and at least the rows that another session of the same connector has seen. A
-//     linearizable read sees every acknowledged row.
+//     read that names no level sees every acknowledged row.
 //   - One order of all transactions, pipelined and concurrent, explains all reads (package history). This includes the reads
 //     of transactions that did not commit, unless they were provisional. The times that transactions have read or stored
 //     do not decrease in this order.

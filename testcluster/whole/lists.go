@@ -103,7 +103,7 @@ func (r *request) listRequest(ctx context.Context, t *history.Transaction, steps
 	for _, s := range steps {
 		texts = append(texts, s.sql)
 	}
-	results, err := r.execute(ctx, driver.Request{SQL: strings.Join(texts, ";"), Atomic: true, Level: driver.LevelLinearizable})
+	results, err := r.execute(ctx, driver.Request{SQL: strings.Join(texts, ";"), Atomic: true, Level: r.newest})
 	for i, s := range steps {
 		var one *result
 		if i < len(results) {

@@ -40,6 +40,7 @@ func TestRoundTripsOfReads(t *testing.T) {
 					driver.LevelLocal:        {0, 0, 0},
 					driver.LevelSession:      {0, 0, 0},
 					driver.LevelLinearizable: linearizable,
+					"":                       linearizable,
 					driver.LevelStrong:       {1, 2, 2},
 				} {
 					count := func(n *Node) int {

@@ -312,7 +312,7 @@ func (r *request) see(rows int64, own bool, least int64) {
 
 func (r *request) read(ctx context.Context) error {
 	least := r.seen.Load()
-	rows, own, err := r.count(ctx, "")
+	rows, own, err := r.count(ctx, driver.LevelSession)
 	if err == nil {
 		r.see(rows, own, least)
 	}
@@ -321,7 +321,7 @@ func (r *request) read(ctx context.Context) error {
 
 func (r *request) latest(ctx context.Context) error {
 	least := r.ledger.Rows()
-	rows, own, err := r.count(ctx, driver.LevelLinearizable)
+	rows, own, err := r.count(ctx, r.newest)
 	if err == nil {
 		r.see(rows, own, least)
 	}
@@ -329,8 +329,11 @@ func (r *request) latest(ctx context.Context) error {
 }
 
 func (r *request) snapshot(ctx context.Context) error {
-	least := r.seen.Load()
-	if err := r.conn.BeginTransaction(ctx, driver.TxOptions{ReadOnly: true}); err != nil {
+	least, level := r.seen.Load(), driver.LevelSession
+	if r.random.IntN(2) == 0 {
+		least, level = r.ledger.Rows(), r.newest
+	}
+	if err := r.conn.BeginTransaction(ctx, driver.TxOptions{ReadOnly: true, Level: level}); err != nil {
 		return err
 	}
 	rows, own, err := r.count(ctx, "")

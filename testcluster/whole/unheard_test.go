@@ -311,7 +311,7 @@ func TestWaitCausesNoMove(t *testing.T) {
 	}
 	// Virtual time stops while SQLite computes, so a long query is one that arrives late.
 	longQuery := func(c *Cluster, meanwhile func()) {
-		a := c.application(driver.Config{}, c.Follower())
+		a := c.application(driver.Config{Level: driver.LevelSession}, c.Follower()) // so that it needs no peer
 		a.onSend = func(frame *sqlpb.ClientFrame) {
 			if frame.GetExecute() != nil && a.moves.Load() == 0 {
 				meanwhile()

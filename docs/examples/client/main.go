@@ -1,6 +1,6 @@
 // Command client is a web service that stores notes in a cluster.
 //
-//	go run ./docs/examples/client -db 'rsqld://TOKEN@10.0.0.1,10.0.0.2,10.0.0.3/?level=linearizable'
+//	go run ./docs/examples/client -db 'rsqld://TOKEN@10.0.0.1,10.0.0.2,10.0.0.3'
 //	curl -d 'buy milk' localhost:8080/notes
 package main
 
@@ -19,7 +19,7 @@ import (
 
 func main() {
 	address := flag.String("listen", "localhost:8080", "`address` of the web service")
-	name := flag.String("db", "rsqld://localhost/?cred=rsqld-data/admin.pem&level=linearizable",
+	name := flag.String("db", "rsqld://localhost/?cred=rsqld-data/admin.pem",
 		"data source `name` of the cluster")
 	flag.Parse()
 	if err := run(*address, *name); err != nil {

@@ -23,7 +23,6 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db"
-	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/docs/examples/notes"
 )
 
@@ -63,12 +62,7 @@ func run(address string, config db.Config) (err error) {
 		defer cancel()
 		err = errors.Join(err, node.Close(ctx))
 	}()
-	// A user's next request may reach another instance, and must see the previous one.
-	connector, err := node.ConnectorWith(driver.Config{Level: driver.LevelLinearizable})
-	if err != nil {
-		return err
-	}
-	pool := sql.OpenDB(connector)
+	pool := sql.OpenDB(node.Connector())
 	defer pool.Close()
 	pool.SetMaxOpenConns(16)
 	pool.SetMaxIdleConns(16)

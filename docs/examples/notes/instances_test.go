@@ -30,7 +30,7 @@ func TestInstances(t *testing.T) {
 	together(t, instances, func(i int) error {
 		connector, err := driver.NewConnector(driver.Config{
 			Addresses:  []string{cluster.Address(i + 1), cluster.Address((i+1)%instances + 1)},
-			Credential: cluster.Credential(), Level: driver.LevelLinearizable,
+			Credential: cluster.Credential(),
 		})
 		if err != nil {
 			return err

@@ -61,8 +61,6 @@ type service struct{ db *sql.DB }
 //
 //	POST /notes  stores the body as a note, once for each value of the optional header Idempotency-Key
 //	GET /notes   returns the newest 100 notes
-//
-// If a user's requests can reach several instances, db must have the level linearizable.
 func NewHandler(ctx context.Context, db *sql.DB) (http.Handler, error) {
 	if err := migrate(ctx, db); err != nil {
 		return nil, fmt.Errorf("migrating the database: %w", err)

@@ -2,6 +2,7 @@
 // The sessions of the page, and statements outside of the editor.
 
 import { database, token } from "./api.js";
+import { byId } from "./dom.js";
 import { Session, path } from "./session.js";
 
 /** @import { Failure, Options, Saved } from "./session.js" */
@@ -36,12 +37,12 @@ export const openSession = (name, saved) =>
 
 /**
  * query executes a statement in a session of its own, and throws its error. Unless the options say otherwise, the statement may
- * only read, and the database is the selected one.
+ * only read, and the database and the level are the selected ones.
  * @param {Statement} statement @param {Options & {database?: Database}} [options]
  */
 export async function query({ sql, args }, { database: { name, id } = { name: database() }, ...options } = {}) {
   const session = openSession(name, { databaseId: id });
-  const result = await session.execute(sql, { readOnly: true, ...options, args });
+  const result = await session.execute(sql, { readOnly: true, level: byId("level").value, ...options, args });
   if (result.error) throw new Failed(result.error);
   return { ...result, database: { name, id: session.databaseId } };
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -14,7 +15,7 @@ type laggingNode struct {
 	attempts, failures int
 }
 
-func (l *laggingNode) Await(context.Context, sqlpb.Level, uint64, uint32) *fault.Error {
+func (l *laggingNode) Await(context.Context, cluster.Freshness) *fault.Error {
 	if l.attempts++; l.attempts <= l.failures {
 		return fault.NoLeader("there is an election")
 	}
