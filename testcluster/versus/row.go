@@ -10,12 +10,13 @@ import (
 )
 
 const rowSyntax = `A row is WORKLOAD:CLIENTS[:MODE][:ROUNDTRIP], such as insert:16 or tpcb:64:concurrent:1ms.
-The modes are concurrent and linearizable. The name of a workload selects its rows of the standard table.`
+The modes are concurrent, linearizable and session. The name of a workload selects its rows of the standard table.`
 
 // modeKeys contains the keys of rsqld's DSN for each mode of a row.
 var modeKeys = map[string]string{
 	"concurrent":   "txlock=concurrent",
 	"linearizable": "level=linearizable",
+	"session":      "level=session",
 }
 
 // A row is a workload with the conditions under which it is measured.
@@ -28,7 +29,7 @@ type row struct {
 
 // standardRows are measured if no row is named.
 var standardRows = strings.Fields(`insert:1 insert:64 bulk:4 read:1 read:16 read:64
-	read:1:linearizable read:16:linearizable read:64:linearizable join:16 sorted:16 report:4
+	read:1:session read:16:session read:64:session join:16 sorted:16 report:4
 	ycsb_a:16 ycsb_e:16 large:4 create:1 create:64:concurrent:1ms tpcb:1 tpcb:64 tpcb:64:concurrent
 	smallbank:16 smallbank:16:1ms read_write:16 tpcc:32:1ms gorm:32:1ms queue:32:1ms claim:32:1ms`)
 

@@ -180,7 +180,9 @@ func (f *largeFigure) at(args ...string) []string {
 }
 
 func openPool(t *testing.T, p *process.Process) *sql.DB {
-	connector, err := driver.NewConnector(p.Config())
+	config := p.Config()
+	config.Level = driver.LevelSession // so that the latencies of reads do not include those of writes
+	connector, err := driver.NewConnector(config)
 	harness.Must(t, err)
 	pool := sql.OpenDB(connector)
 	t.Cleanup(func() { pool.Close() })

@@ -109,7 +109,7 @@ func readings(t *testing.T, nodes ...*process.Process) (all []reading) {
 // counter of their scans.
 func keepScanning(t *testing.T, seed *process.Process, readers int) *atomic.Int64 {
 	config := seed.Config()
-	config.Spread = true
+	config.Spread, config.Level = true, driver.LevelSession
 	connector, err := driver.NewConnector(config)
 	harness.Must(t, err)
 	pool := sql.OpenDB(connector)
