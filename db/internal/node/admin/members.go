@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/internal/node/session"
@@ -41,8 +43,7 @@ func (c *caller) replace(ctx context.Context, term raft.Term, args []string) (*s
 	if missing != nil || failed != nil {
 		return nil, cmp.Or(missing, failed)
 	}
-	advice := c.admin.removalAdvice(old)
-	return advice, c.admin.members.Replace(ctx, term, old, fresh)
+	return c.admin.withRemovalAdvice(old, func() *fault.Error { return c.admin.members.Replace(ctx, term, old, fresh) })
 }
 
 func (c *caller) remove(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
@@ -50,8 +51,7 @@ func (c *caller) remove(ctx context.Context, term raft.Term, args []string) (*se
 	if failed != nil {
 		return c.admin.goneAlready(args[0], failed)
 	}
-	advice := c.admin.removalAdvice(id)
-	return advice, c.admin.members.Remove(ctx, term, id)
+	return c.admin.withRemovalAdvice(id, func() *fault.Error { return c.admin.members.Remove(ctx, term, id) })
 }
 
 type removalNote struct {
@@ -70,19 +70,20 @@ func (ad *Admin) goneAlready(node string, missing *fault.Error) (*session.Table,
 	return nil, missing
 }
 
-// removalAdvice returns the advice that is displayed after a member is removed: a node that had the authority's key can
-// still sign certificates.
-func (ad *Admin) removalAdvice(id raft.ID) *session.Table {
-	list := ad.engine.Authorities()
-	had := ad.replica.Status().Configuration.Voter(id)
-	for _, m := range ad.engine.Members() {
-		had = had || m.ID == id && len(list) > 0 && m.Voted > list[0].Entry
+// withRemovalAdvice removes a member, and returns the advice that is displayed afterwards: a node that had the
+// authority's key can still sign certificates. It may get that key while the removal waits.
+func (ad *Admin) withRemovalAdvice(id raft.ID, remove func() *fault.Error) (*session.Table, *fault.Error) {
+	wasVoter := ad.replica.Status().Configuration.Voter(id)
+	if failed := remove(); failed != nil {
+		return nil, failed
 	}
-	if !had {
-		return &session.Table{}
+	state, list := ad.engine.State(), ad.engine.Authorities()
+	hadKey := func(m system.Member) bool { return m.ID == id && len(list) > 0 && m.Voted > list[0].Entry }
+	if !wasVoter && !slices.ContainsFunc(slices.Concat(state.Members, state.Removed), hadKey) {
+		return &session.Table{}, nil
 	}
 	return rows.Encode(removalNote{fmt.Sprintf("node %d had the key that signs all certificates: "+
-		"unless you are sure that nobody else can read its disk, replace the key with `rsqld ca rotate`", id)})
+		"unless you are sure that nobody else can read its disk, replace the key with `rsqld ca rotate`", id)}), nil
 }
 
 // admit implements the verb by which a member relays a join request.

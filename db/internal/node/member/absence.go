@@ -61,7 +61,13 @@ func (mg *Manager) removeFirstAbsent(
 		if mg.mayBeAlive(ctx, status, m.ID) {
 			continue
 		}
-		failed := mg.Remove(ctx, status.Term, m.ID)
+		isStillAbsent := func(context.Context) *fault.Error {
+			if !mg.cluster.IsAbsentLearner(m.ID) {
+				return notYet("learner %d has returned", m.ID)
+			}
+			return nil
+		}
+		failed := mg.exclusively(ctx, func() *fault.Error { return mg.removeIf(ctx, status.Term, m.ID, isStillAbsent) })
 		if failed == nil {
 			mg.log.Info("removed an absent learner", "peer", m.ID, "name", m.Name, "why", why)
 		}
@@ -77,12 +83,10 @@ func (mg *Manager) expireLearner(ctx context.Context) (raft.ID, *fault.Error) {
 	if status.Role != raft.Leader {
 		return 0, nil
 	}
-	select {
-	case mg.admitting <- struct{}{}:
-		defer func() { <-mg.admitting }()
-	default:
+	if !mg.admitting.TryTake() {
 		return 0, nil
 	}
+	defer mg.admitting.Release()
 	limit := mg.engine.State().Limits.RemoveLearnersAfter
 	expired := mg.absentLearners(&status, limit) // also without a limit, because makeRoom needs the times
 	if limit == 0 {
@@ -135,7 +139,7 @@ func (mg *Manager) freeName(ctx context.Context, request *joinpb.JoinRequest) *f
 		members[i].ID, request.Name, reconnectTime)
 }
 
-// notYet returns an error after which a joining node waits and asks again.
+// notYet returns an error after which a joining node, or the leader itself, waits and tries again.
 func notYet(format string, args ...any) *fault.Error {
 	return &fault.Error{Class: sqlpb.Class_CLASS_BUSY, Message: fmt.Sprintf(format, args...)}
 }

@@ -103,12 +103,10 @@ func (mg *Manager) Admit(ctx context.Context, term raft.Term, request *joinpb.Jo
 		return &joinpb.JoinAnswer{Retry: true, Error: fmt.Sprintf("node %d has the address %s and is still connected: "+
 			"unless this node replaces it, correct --advertise or --listen", id, request.Address)}, nil
 	}
-	select {
-	case mg.admitting <- struct{}{}:
-		defer func() { <-mg.admitting }()
-	case <-ctx.Done():
-		return nil, fault.Ended(ctx)
+	if failed := mg.admitting.Take(ctx); failed != nil {
+		return nil, failed
 	}
+	defer mg.admitting.Release()
 	joiner := mg.cluster.MemberWithKey(key)
 	ctx = store.ForOperator(ctx) // the proof shows that an operator wants this node
 	if joiner == 0 {
@@ -129,7 +127,7 @@ func (mg *Manager) Admit(ctx context.Context, term raft.Term, request *joinpb.Jo
 	if result.Err != nil {
 		return refuse("%v", result.Err)
 	}
-	if failed := mg.addLearner(ctx, result.Node); failed != nil {
+	if failed := mg.addLearner(ctx, term, result.Node); failed != nil {
 		return nil, failed
 	}
 	trusted, err := mg.trust.Authorities()

@@ -4,6 +4,13 @@
 // change after which no majority would have the log. Every change may be repeated after an interruption. It also moves the
 // leadership to the nodes of the setting cluster.leaders. Package cluster is the view of the members that other parts read.
 //
+// # One change at a time
+//
+// A change waits for open transactions, so seconds may pass between its checks and its entry. Changes therefore exclude
+// each other from their first check on, and repeat the check of the majority after that wait. The leader abandons a
+// change of its own if the members are no longer those from which it has decided. Connections to members that have
+// moved need no change, so one that waits does not keep a cluster from regaining its quorum.
+//
 // # Preferred leaders
 //
 // A leader transfers its leadership to a better voter that has caught up and is ready. A leader that is not in the list

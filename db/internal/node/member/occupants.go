@@ -31,7 +31,13 @@ func (mg *Manager) vacate(
 		return &joinpb.JoinAnswer{PortTaken: true, Error: join.ErrPortTaken.Error()}, nil
 	}
 	for _, m := range absent { // the admission compares the texts of addresses
-		if failed := mg.SetAddress(ctx, term, m.ID, request.Address); failed != nil {
+		failed := mg.exclusively(ctx, func() *fault.Error {
+			if now, _ := mg.cluster.Member(m.ID); now.Address != m.Address { // it was removed, or runs elsewhere
+				return nil
+			}
+			return mg.setAddress(ctx, term, m.ID, request.Address)
+		})
+		if failed != nil {
 			return nil, failed
 		}
 	}

@@ -101,31 +101,69 @@ func (mg *Manager) awaitCaughtUp(ctx context.Context, id raft.ID) *fault.Error {
 // comes becomes a voter. comes may be 0. A majority of the new voters must have the log and must have applied it. A
 // connection to a voter does not prove that.
 func (mg *Manager) checkMajority(ctx context.Context, leaves, comes raft.ID) *fault.Error {
-	voters := mg.replica.Status().Configuration.Voters
-	if !slices.Contains(voters, leaves) {
+	after, isVoter := mg.votersAfter(leaves, comes)
+	if !isVoter {
 		return nil
 	}
-	if len(voters) == 1 && comes == 0 {
+	if len(after) == 0 {
 		return fault.Protocol("node %d is the only voter: promote another node first", leaves)
 	}
-	after := slices.DeleteFunc(append(slices.Clone(voters), comes), func(id raft.ID) bool { return id == 0 || id == leaves })
-	failed := mg.awaitProgress(ctx, func(status *raft.Status) *fault.Error {
-		behind := slices.DeleteFunc(slices.Clone(after), func(id raft.ID) bool { return id == mg.self.Node || progressOf(status, id).CaughtUp })
-		if having := len(after) - len(behind); having <= len(after)/2 {
-			return fault.Protocol("without node %d, %d of %d voters would have the log, which is not a majority: %s, or remove it first",
-				leaves, having, len(after), mg.lagText(status, behind[0]))
-		}
-		return nil
-	})
-	if failed != nil {
+	if _, failed := mg.awaitMajorityWithLog(ctx, leaves, after); failed != nil {
 		return failed
 	}
 	behind := mg.lagging(ctx, after)
 	if having := len(after) - len(behind); having <= len(after)/2 {
-		return fault.Protocol("without node %d, %d of %d voters would have applied the log, which is not a majority: wait until node %d has caught up (.nodes shows its lag)",
-			leaves, having, len(after), behind[0])
+		return fault.Protocol("without node %d, %d of %d voters would have applied the log, which is not a majority: "+
+			"wait until node %d has caught up (.nodes shows its lag)", leaves, having, len(after), behind[0])
 	}
-	current := slices.DeleteFunc(slices.Clone(after), func(id raft.ID) bool { return slices.Contains(behind, id) })
+	return mg.checkStaying(ctx, leaves, after, behind)
+}
+
+// stillHasMajority returns the parts of checkMajority that do not wait for a voter which is known to be down.
+func (mg *Manager) stillHasMajority(leaves, comes raft.ID) lastCheck {
+	return func(ctx context.Context) *fault.Error {
+		after, isVoter := mg.votersAfter(leaves, comes)
+		if !isVoter {
+			return nil
+		}
+		behind, failed := mg.awaitMajorityWithLog(ctx, leaves, after)
+		if failed != nil {
+			return failed
+		}
+		return mg.checkStaying(ctx, leaves, after, behind)
+	}
+}
+
+// votersAfter returns the voters without leaves and with comes, and whether leaves is a voter now.
+func (mg *Manager) votersAfter(leaves, comes raft.ID) (after []raft.ID, isVoter bool) {
+	voters := mg.replica.Status().Configuration.Voters
+	return without(append(slices.Clone(voters), comes), 0, leaves), slices.Contains(voters, leaves)
+}
+
+func without(ids []raft.ID, omitted ...raft.ID) []raft.ID {
+	return slices.DeleteFunc(slices.Clone(ids), func(id raft.ID) bool { return slices.Contains(omitted, id) })
+}
+
+// awaitMajorityWithLog waits until a majority of the future voters has the log. It returns the others.
+func (mg *Manager) awaitMajorityWithLog(
+	ctx context.Context, leaves raft.ID, after []raft.ID,
+) (behind []raft.ID, failed *fault.Error) {
+	failed = mg.awaitProgress(ctx, func(status *raft.Status) *fault.Error {
+		hasLog := func(id raft.ID) bool { return progressOf(status, id).CaughtUp }
+		behind = slices.DeleteFunc(without(after, mg.self.Node), hasLog)
+		if having := len(after) - len(behind); having <= len(after)/2 {
+			return fault.Protocol("without node %d, %d of %d voters would have the log, which is not a majority: "+
+				"%s, or remove it first", leaves, having, len(after), mg.lagText(status, behind[0]))
+		}
+		return nil
+	})
+	return behind, failed
+}
+
+// checkStaying returns an error if the majority of the future voters needs one that is about to stop. Those that are
+// not behind must be a majority.
+func (mg *Manager) checkStaying(ctx context.Context, leaves raft.ID, after, behind []raft.ID) *fault.Error {
+	current := without(after, behind...)
 	stopping := mg.stopping(ctx, current...)
 	// The cluster loses the vote of a stopping node anyway.
 	if len(current)-len(stopping) <= len(after)/2 && len(mg.stopping(ctx, leaves)) == 0 {

@@ -43,18 +43,17 @@ func predecessorOf(m cluster.Member, members []cluster.Member, c raft.Configurat
 
 // dismiss removes one successor that has never voted, and at whose address a predecessor answers: the old disk has
 // returned, or the successor runs elsewhere with copied settings. It returns the successor, or 0 if there is none.
-func (mg *Manager) dismiss(ctx context.Context, status *raft.Status) (raft.ID, *fault.Error) {
-	members := mg.cluster.Members()
-	for _, m := range members {
+func (mg *Manager) dismiss(ctx context.Context, v *view) (raft.ID, *fault.Error) {
+	for _, m := range v.members {
 		isBack := func(p cluster.Member) bool {
 			return p.Precedes(m) && mg.isConnected(p.ID) && mg.probes.answerAt(m) == p.ID
 		}
 		hasVoted := func(row system.Member) bool { return row.ID == m.ID && row.Voted != 0 }
-		if !status.Configuration.Learner(m.ID) || slices.ContainsFunc(mg.engine.Members(), hasVoted) ||
-			!slices.ContainsFunc(members, isBack) {
+		if !v.Configuration.Learner(m.ID) || slices.ContainsFunc(mg.engine.Members(), hasVoted) ||
+			!slices.ContainsFunc(v.members, isBack) {
 			continue
 		}
-		failed := mg.Remove(ctx, status.Term, m.ID)
+		failed := mg.ifUnchanged(ctx, v, func() *fault.Error { return mg.remove(ctx, v.Term, m.ID) })
 		if failed == nil {
 			mg.log.Warn("removed a new node, because an earlier member answers at its address",
 				"peer", m.ID, "address", m.Address)
@@ -65,10 +64,10 @@ func (mg *Manager) dismiss(ctx context.Context, status *raft.Status) (raft.ID, *
 }
 
 // succeed removes one predecessor whose successor has caught up. It returns the successor, or 0 if there is none.
-func (mg *Manager) succeed(ctx context.Context, status *raft.Status) (raft.ID, *fault.Error) {
-	members, c := mg.cluster.Members(), status.Configuration
-	for _, m := range members {
-		old, has := predecessorOf(m, members, c)
+func (mg *Manager) succeed(ctx context.Context, v *view) (raft.ID, *fault.Error) {
+	status, c := &v.Status, v.Configuration
+	for _, m := range v.members {
+		old, has := predecessorOf(m, v.members, c)
 		if !has || m.ID != mg.self.Node && !mg.isEligible(status, m) || mg.mayBeAlive(ctx, status, old.ID) {
 			continue
 		}
@@ -81,12 +80,12 @@ func (mg *Manager) succeed(ctx context.Context, status *raft.Status) (raft.ID, *
 			Text:   fmt.Sprintf("has started with an empty disk, and has replaced node %d", old.ID),
 			Remedy: "if you have not replaced that disk, check that the data directory is on its volume",
 		})
-		var failed *fault.Error
-		if c.Voter(old.ID) && c.Learner(m.ID) {
-			failed = mg.Replace(ctx, status.Term, old.ID, m.ID)
-		} else {
-			failed = mg.Remove(ctx, status.Term, old.ID)
-		}
+		failed := mg.ifUnchanged(ctx, v, func() *fault.Error {
+			if c.Voter(old.ID) && c.Learner(m.ID) {
+				return mg.replace(ctx, v.Term, old.ID, m.ID)
+			}
+			return mg.remove(ctx, v.Term, old.ID)
+		})
 		if failed == nil {
 			mg.log.Warn("a node with an empty disk has replaced its predecessor", "peer", m.ID, "removed", old.ID)
 		}
