@@ -3,6 +3,7 @@
 //
 // An Inventory contains the rest of what a restore of all databases needs: limits, settings and users.
 //
-// The file is uploaded in pieces. An upload that was interrupted continues where it ended. The content of the cluster does
-// not change before the whole file has arrived and was checked.
+// The file is uploaded in pieces. An upload that was interrupted continues where it ended, but one that the cluster
+// has discarded does not begin again. The content of the cluster does not change before the whole file has arrived and
+// was checked.
 package restore
