@@ -3,6 +3,9 @@
 // A [Joiner] runs once, before the node opens its database. It leaves a data directory with a certificate, a log and node.json.
 // A join that was interrupted continues with the same key. Package member is the side of the cluster.
 //
+// A node without --join founds a cluster, unless packets arrive at its address, which show that a cluster misses a
+// member there. It cannot notice a cluster whose members are all down.
+//
 // # Names and addresses
 //
 // If a connected member has the address of a joining node, the new node waits. If a member has its name, a default name
