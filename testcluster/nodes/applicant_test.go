@@ -204,7 +204,7 @@ func TestConfigInit(t *testing.T) {
 	if err := a.conns[0].Close(); err != nil {
 		t.Fatal(err)
 	}
-	init := func(c *db.Config) { c.Init = true }
+	init := func(c *db.Config) { c.Init, c.InitNodes = true, 3 }
 	results := []<-chan opened{a.open(t.Context(), 2, init), a.open(t.Context(), 1, init)}
 	eventually(t, "a failed attempt", func() error {
 		if a.log.count("waits for the others") == 0 {
@@ -212,7 +212,10 @@ func TestConfigInit(t *testing.T) {
 		}
 		return nil
 	})
-	first := a.await(a.open(t.Context(), 0, func(c *db.Config) { c.Init, c.PacketConn, c.Listen = true, nil, a.list[0] }))
+	first := a.await(a.open(t.Context(), 0, func(c *db.Config) {
+		init(c)
+		c.PacketConn, c.Listen = nil, a.list[0]
+	}))
 	for _, result := range results {
 		if n := a.await(result); n.Cluster() != first.Cluster() {
 			t.Errorf("node %s has another cluster", n.Name())
@@ -220,5 +223,35 @@ func TestConfigInit(t *testing.T) {
 	}
 	if n := a.log.count("another cluster"); n > 0 {
 		t.Errorf("%d lines of the log speak of another cluster", n)
+	}
+}
+
+// Without InitNodes, an instance that DNS lists only to itself would create a cluster of its own. A member creates
+// none, and so starts as before.
+func TestInitNeedsInitNodes(t *testing.T) {
+	t.Parallel()
+	address := launch.Address(t)
+	config := db.Config{Data: t.TempDir(), Listen: address, Join: []string{address}, JoinSecret: joinSecret, Init: true}
+	if _, err := db.Open(t.Context(), config); !errors.Is(err, db.ErrUsage) || !strings.Contains(err.Error(), "InitNodes") {
+		t.Fatalf("a new node starts with %v", err)
+	}
+	for _, config.InitNodes = range []int{1, 0} {
+		n, err := db.Open(t.Context(), config)
+		noError(t, err)
+		closeNode(t, n)
+	}
+}
+
+func TestInitRefusesLearner(t *testing.T) {
+	t.Parallel()
+	a := newApplicants(t, 2)
+	learner, voter := a.open(t.Context(), 0, func(c *db.Config) { c.Learner = true }), a.open(t.Context(), 1, nil)
+	if _, created, err := a.init(0, joinSecret); created || !strings.Contains(fmt.Sprint(err), "must be a voter") {
+		t.Errorf("at the learner: %v, %v", created, err)
+	}
+	_, _, err := a.init(1, joinSecret)
+	noError(t, err)
+	if a.await(voter).Cluster() != a.await(learner).Cluster() {
+		t.Error("there are two clusters")
 	}
 }

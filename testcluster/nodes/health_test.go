@@ -70,6 +70,7 @@ var healthCauses = map[string]healthCause{
 		noError(c, os.RemoveAll(c.Node(3).Dir()))
 		c.Node(3).Configure(func(config *db.Config) {
 			config.Token, config.JoinSecret, config.Join, config.Init = "", joinSecret, []string{other}, true
+			config.InitNodes = 1
 		})
 		c.Node(3).Start()
 	}},

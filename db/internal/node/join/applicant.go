@@ -67,8 +67,9 @@ func (a *applicant) answer(ctx context.Context, request *joinpb.JoinRequest, _ [
 
 // init decides to create the cluster, unless it already exists. Then it returns the cluster's ID.
 func (a *applicant) init(ctx context.Context) (cluster []byte, err error) {
-	if a.learner && a.list.Nodes > 0 {
-		return nil, fmt.Errorf("%s is a learner, and the first node must be a voter", a.census.self)
+	if a.learner {
+		return nil, fmt.Errorf("%s is a learner, and the first node must be a voter: ask a node without --learner",
+			a.census.self)
 	}
 	if a.founding.Swap(true) {
 		return nil, nil // another request is in progress

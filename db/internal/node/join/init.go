@@ -62,7 +62,7 @@ func (a *applicant) findFounder(ctx context.Context) (first reply) {
 				first = r
 			}
 		}
-		if a.list.Nodes == 0 || !bytes.HasPrefix(first.answer.GetApplicant(), []byte{learnerMark}) {
+		if !bytes.HasPrefix(first.answer.GetApplicant(), []byte{learnerMark}) {
 			break
 		}
 	}
