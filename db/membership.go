@@ -36,9 +36,14 @@ func (n *Node) removalText() string {
 	return fmt.Sprintf("node %d was removed from cluster %s in epoch %v\n", n.self.Node, n.self.Cluster, n.self.Epoch)
 }
 
+// storeRemoval makes a removal durable. A node that was left behind by a recovery may have the only key of the CA, and
+// is a member again if that recovery is undone.
 func (n *Node) storeRemoval(why error) {
 	if errors.Is(why, cluster.ErrLeftBehind) {
 		return
+	}
+	if err := n.keyring.DeleteKeys(); err != nil {
+		n.log.Error("this removed node keeps the key of the CA: delete its data directory, or rotate the CA", "err", err)
 	}
 	if err := n.dir.Replace(removalFile, []byte(n.removalText())); err != nil {
 		n.log.Warn("after a restart, this node serves reads until it learns of its removal again", "err", err)
