@@ -90,7 +90,8 @@ type JoinRequest struct {
 	DefaultName   bool                   `protobuf:"varint,10,opt,name=default_name,json=defaultName,proto3" json:"default_name,omitempty"` // name may get a number if another member has it
 	SecretProof   []byte                 `protobuf:"bytes,11,opt,name=secret_proof,json=secretProof,proto3" json:"secret_proof,omitempty"`  // HMAC-SHA256 with a key derived from the join secret, over the same as proof; then there is no token
 	Purpose       JoinRequest_Purpose    `protobuf:"varint,12,opt,name=purpose,proto3,enum=rsqld.join.v1.JoinRequest_Purpose" json:"purpose,omitempty"`
-	ChosenPort    bool                   `protobuf:"varint,13,opt,name=chosen_port,json=chosenPort,proto3" json:"chosen_port,omitempty"` // version 2: no user has named the port of address, so the joiner replaces only a member of its name
+	ChosenPort    bool                   `protobuf:"varint,13,opt,name=chosen_port,json=chosenPort,proto3" json:"chosen_port,omitempty"`       // version 2: no user has named the port of address, so the joiner replaces only a member of its name
+	LacksArchive  bool                   `protobuf:"varint,14,opt,name=lacks_archive,json=lacksArchive,proto3" json:"lacks_archive,omitempty"` // version 3: the joiner runs without an archive
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -212,6 +213,13 @@ func (x *JoinRequest) GetPurpose() JoinRequest_Purpose {
 func (x *JoinRequest) GetChosenPort() bool {
 	if x != nil {
 		return x.ChosenPort
+	}
+	return false
+}
+
+func (x *JoinRequest) GetLacksArchive() bool {
+	if x != nil {
+		return x.LacksArchive
 	}
 	return false
 }
@@ -420,7 +428,7 @@ var File_transport_wire_join_proto protoreflect.FileDescriptor
 
 const file_transport_wire_join_proto_rawDesc = "" +
 	"\n" +
-	"\x19transport/wire/join.proto\x12\rrsqld.join.v1\x1a\x1etransport/wire/statement.proto\"\xe8\x03\n" +
+	"\x19transport/wire/join.proto\x12\rrsqld.join.v1\x1a\x1etransport/wire/statement.proto\"\x8d\x04\n" +
 	"\vJoinRequest\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x19\n" +
 	"\btoken_id\x18\x02 \x01(\fR\atokenId\x12\x14\n" +
@@ -438,7 +446,8 @@ const file_transport_wire_join_proto_rawDesc = "" +
 	"\fsecret_proof\x18\v \x01(\fR\vsecretProof\x12<\n" +
 	"\apurpose\x18\f \x01(\x0e2\".rsqld.join.v1.JoinRequest.PurposeR\apurpose\x12\x1f\n" +
 	"\vchosen_port\x18\r \x01(\bR\n" +
-	"chosenPort\"@\n" +
+	"chosenPort\x12#\n" +
+	"\rlacks_archive\x18\x0e \x01(\bR\flacksArchive\"@\n" +
 	"\aPurpose\x12\x10\n" +
 	"\fPURPOSE_JOIN\x10\x00\x12\x11\n" +
 	"\rPURPOSE_QUERY\x10\x01\x12\x10\n" +

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/control"
+	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/internal/rows"
 	"github.com/rsqld/rsqld/raft"
@@ -76,6 +77,22 @@ type Retention struct {
 // retention implements the verb by which the leader learns what a member would keep.
 func (c *caller) retention(context.Context, raft.Term, []string) (*rows.Table, *fault.Error) {
 	return rows.Encode(Retention{c.admin.archiveKeep}), nil
+}
+
+// checkArchiveOf returns an error if a learner that is to get a vote says that it lacks the archive of this leader. The
+// promotion itself refuses one that does not answer, and names that cause.
+func (ad *Admin) checkArchiveOf(ctx context.Context, id raft.ID) *fault.Error {
+	if ad.archiveKeep == 0 || !ad.replica.Status().Configuration.Learner(id) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, ad.cluster.AnswerTimeout(cluster.QueryTimeout))
+	defer cancel()
+	answer, silent := cluster.QueryOne[Retention](ctx, ad.cluster, id, "retention")
+	if silent == nil && answer.Keep == 0 {
+		return fault.Protocol("node %d has no archive, and nothing would be archived while it leads: "+
+			"restart it with the --archive of the voters", id)
+	}
+	return nil
 }
 
 const healingFormat = "database=%d first=%d last=%d time=%d"

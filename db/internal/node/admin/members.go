@@ -21,6 +21,9 @@ import (
 func (c *caller) promote(ctx context.Context, term raft.Term, args []string) (*session.Table, *fault.Error) {
 	id, failed := c.admin.cluster.ParseMember(args[0])
 	if failed == nil {
+		failed = c.admin.checkArchiveOf(ctx, id)
+	}
+	if failed == nil {
 		failed = c.admin.members.Promote(ctx, term, id)
 	}
 	return &session.Table{}, failed
@@ -42,6 +45,9 @@ func (c *caller) replace(ctx context.Context, term raft.Term, args []string) (*s
 	}
 	if missing != nil || failed != nil {
 		return nil, cmp.Or(missing, failed)
+	}
+	if failed := c.admin.checkArchiveOf(ctx, fresh); failed != nil {
+		return nil, failed
 	}
 	return c.admin.withRemovalAdvice(old, func() *fault.Error { return c.admin.members.Replace(ctx, term, old, fresh) })
 }

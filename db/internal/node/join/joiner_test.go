@@ -2,6 +2,7 @@ package join
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -16,6 +17,22 @@ func TestRefusalOfRemovedNode(t *testing.T) {
 	} {
 		if err := refusal(&joinpb.JoinAnswer{Error: text}); errors.Is(err, model.ErrMemberRemoved) != removed || err.Error() != text {
 			t.Errorf("%q becomes %#v", text, err)
+		}
+	}
+}
+
+// The texts are those of released leaders. A joining node keeps each field that such a leader knows.
+func TestRequestForEarlierLeader(t *testing.T) {
+	j := New(Config{HasChosenPort: true})
+	for _, want := range []uint32{3, 2, 1} {
+		asked := j.newRequest(nil)
+		if asked.Version != want || asked.LacksArchive != (want == 3) || asked.ChosenPort != (want >= 2) {
+			t.Fatalf("got %v, want version %d", asked, want)
+		}
+		text := fmt.Sprintf("the joining node uses version %d of the join protocol, but this cluster supports "+
+			"version %d: use an older rsqld", want, max(1, want-1))
+		if repeats := j.adapt(refusal(&joinpb.JoinAnswer{Error: text})); repeats != (want > 1) {
+			t.Fatalf("a refused request of version %d is repeated: %v", want, repeats)
 		}
 	}
 }

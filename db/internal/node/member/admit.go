@@ -12,6 +12,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/internal/node/join"
@@ -99,6 +100,10 @@ func (mg *Manager) Admit(ctx context.Context, term raft.Term, request *joinpb.Jo
 	if err := mg.checkProof(request, exporter, key); err != nil {
 		return refuse("%v", err)
 	}
+	if mg.wouldVoteWithoutArchive(request) {
+		return refuse("the leader has an archive, and nothing would be archived while this node leads: " +
+			"start it with the --archive of the other voters, or with --learner")
+	}
 	if id := mg.occupant(request.Address); id != 0 && mg.cluster.MemberWithKey(key) == 0 {
 		return &joinpb.JoinAnswer{Retry: true, Error: fmt.Sprintf("node %d has the address %s and is still connected: "+
 			"unless this node replaces it, correct --advertise or --listen", id, request.Address)}, nil
@@ -173,9 +178,7 @@ func (mg *Manager) checkProof(request *joinpb.JoinRequest, exporter, key []byte)
 		}
 		return nil
 	}
-	var id [8]byte
-	copy(id[:], request.TokenId) // with another length the proof fails
-	token, known := mg.engine.Token(id)
+	token, known := mg.tokenOf(request)
 	if !known || !identity.VerifyProof(token.Key, request, exporter) {
 		return model.ErrTokenUnknown
 	}
@@ -185,6 +188,20 @@ func (mg *Manager) checkProof(request *joinpb.JoinRequest, exporter, key []byte)
 		return err
 	}
 	return nil
+}
+
+// wouldVoteWithoutArchive reports whether a joining node lacks the archive that this leader has, and may become a
+// voter. A node with a learner's token first asks to vote, and must get the refusal that makes it a learner.
+func (mg *Manager) wouldVoteWithoutArchive(request *joinpb.JoinRequest) bool {
+	token, _ := mg.tokenOf(request)
+	return mg.hasArchive && request.LacksArchive && !request.Learner && !token.Learner
+}
+
+// tokenOf returns the join token that a request names.
+func (mg *Manager) tokenOf(request *joinpb.JoinRequest) (_ system.Token, known bool) {
+	var id [8]byte
+	copy(id[:], request.TokenId) // with another length the proof fails
+	return mg.engine.Token(id)
 }
 
 // isConnected reports whether a member is this node or has a connection with it.
