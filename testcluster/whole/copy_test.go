@@ -75,3 +75,31 @@ func TestCopyIsCompleteOrAbsent(t *testing.T) {
 		c.Eventually("equal hashes", func() bool { return c.hasEqualHashes(admin) })
 	})
 }
+
+// A copy has the settings that its source had together with the copied rows. The first copy is under way when they
+// change and the second one waits for it. The source is dropped during the second.
+func TestCopyHasSettingsOfItsRows(t *testing.T) {
+	t.Parallel()
+	Start(t, Options{}, func(c *Cluster) {
+		const items = 8
+		c.createWithItems("template")
+		template, admin := c.in("template", c.Node(1)), c.Client(1)
+		for range items {
+			c.must(template.Exec("insert into item(x) values(zeroblob(1000000))"))
+		}
+		c.Network.Place(20*time.Millisecond, 0)
+		first := c.startWaiting(c.Context(), "database create first from=template")
+		second := c.startWaiting(c.Context(), "database create second from=template")
+		c.must(admin.Control("set", "sql.foreign_keys.template=off"))
+		c.must(template.Exec("insert into item(x) values('late')"))
+		c.must(<-first)
+		c.must(admin.Control("database", "drop", "template"))
+		c.must(<-second)
+		for name, want := range map[string]string{"first": "[[8 1]]", "second": "[[9 0]]"} {
+			got, err := c.in(name, c.Node(1)).Query("select count(*), foreign_keys from item, pragma_foreign_keys")
+			if err != nil || fmt.Sprint(got) != want {
+				c.Errorf("%s has %v, want %s: %v", name, got, want, err)
+			}
+		}
+	})
+}
