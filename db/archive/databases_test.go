@@ -69,6 +69,49 @@ func TestKilledRestore(t *testing.T) {
 	}
 }
 
+// A restore is killed while a database is ahead of the stored position. The next one has a target between them.
+func TestKilledRestoreIsAheadOfTarget(t *testing.T) {
+	t.Parallel()
+	n, u, ids := withDatabases(t, 1)
+	write := func() raft.Index {
+		n.runIn(ids[1], "insert into t(b) values ('x')")
+		n.do(u.shipper.step)
+		return n.Set.Applied()
+	}
+	stored, target := write(), write()
+	want, last := rowsOf(t, n.Set), write()
+	h, running, killed := historyOf(t, u), t.TempDir(), t.TempDir()
+	set, err := restorerIn(u, running).RestoreSet(t.Context(), h, Target{Index: stored})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer set.Close()
+	if _, err := set.Apply(n.log[stored:last]); err != nil { // as a restore does before it stores its position
+		t.Fatal(err)
+	}
+	if err := os.CopyFS(killed, os.DirFS(running)); err != nil {
+		t.Fatal(err)
+	}
+	r := restorerIn(u, killed)
+	left, err := engine.OpenSet(engine.Config{Dir: r.database(), Logger: r.Logger})
+	if err != nil {
+		t.Fatal(err)
+	}
+	newest, err := left.Newest()
+	applied := left.Applied()
+	if err := errors.Join(err, left.Close()); err != nil || applied > target || newest.Index != last {
+		t.Fatalf("the killed restore is between %d and %d, and not around %d: %v", applied, newest.Index, target, err)
+	}
+	continued, err := r.RestoreSet(t.Context(), h, Target{Index: target})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer continued.Close()
+	if got := rowsOf(t, continued); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 // TestDamagedExcerpt proves that a damaged excerpt is reported, and affects neither other events nor a restore.
 func TestDamagedExcerpt(t *testing.T) {
 	t.Parallel()

@@ -3,7 +3,9 @@ package heal
 import (
 	"math/rand/v2"
 	"testing"
+	"time"
 
+	"github.com/rsqld/rsqld/db/internal/node/disk"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -48,5 +50,24 @@ func TestDroppedRowsRemainOnAMajority(t *testing.T) {
 	}
 	if drops == 0 {
 		t.Error("no node has dropped its rows")
+	}
+}
+
+// The rows of a disputed database may be the only right ones, so they make no room for a snapshot.
+func TestDisputedRowsStay(t *testing.T) {
+	const bytes = 1 << 30
+	n := noteNode(t, t.TempDir())
+	history := OpenHistory(n.dir, n.log, time.Now)
+	space := func() (free, size int64, _ error) { return bytes + disk.DeleteBytes - 1, 4 * bytes, nil }
+	hl := New(Config{
+		Databases: n.databases, Keeper: &Keeper{KeeperConfig: KeeperConfig{History: history}},
+		Volume: disk.NewVolume(disk.VolumeConfig{Dir: n.dir, DiskSpace: space}),
+	})
+	if fit := hl.fitOf(bytes); fit != fitsInstead {
+		t.Fatalf("without a dispute, the fit is %d", fit)
+	}
+	history.open(Incident{Database: 7, Kind: Disputed})
+	if fit, smaller := hl.fitOf(bytes), hl.fitOf(bytes-1); fit != fitsNot || smaller != fitsBeside {
+		t.Errorf("in a dispute, the fit is %d, and %d for a smaller snapshot", fit, smaller)
 	}
 }

@@ -1,8 +1,10 @@
 package session_test
 
 import (
+	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/testcluster/whole"
@@ -22,5 +24,29 @@ func TestNoMemoryForRowsOfWrite(t *testing.T) {
 			c.Errorf("the write returns %v, want the class %v", err, driver.ClassExecuted)
 		}
 		expectRows(c, "[[large]]")
+	})
+}
+
+// The text of a request with a key cannot be prepared now, but an earlier attempt may still be executed. That error is
+// final only after an entry has excluded this, which here waits in vain for the transaction that creates the table.
+func TestFailedAbandonIsNoFinalError(t *testing.T) {
+	whole.Start(t, whole.Options{Nodes: 1}, func(c *whole.Cluster) {
+		creator, request := c.Client(), driver.Request{SQL: "insert into t values ('once')", Key: "order 1"}
+		attempt := func(within time.Duration) error {
+			ctx, cancel := context.WithTimeout(c.Context(), within)
+			defer cancel()
+			results, err := c.Client().Conn().Execute(ctx, request)
+			if err == nil {
+				err = results.Close()
+			}
+			return err
+		}
+		must(c, creator.Exec("begin immediate; create table t(a)"))
+		if failed, is := errors.AsType[*driver.Error](attempt(time.Second)); !is || failed.Class == driver.ClassSQL {
+			c.Errorf("the request fails with %v, as if no attempt could be executed", failed)
+		}
+		must(c, creator.Exec("commit"))
+		must(c, attempt(time.Minute))
+		expectRows(c, "[[once]]")
 	})
 }
