@@ -232,7 +232,8 @@ func TestInitNeedsInitNodes(t *testing.T) {
 	t.Parallel()
 	address := launch.Address(t)
 	config := db.Config{Data: t.TempDir(), Listen: address, Join: []string{address}, JoinSecret: joinSecret, Init: true}
-	if _, err := db.Open(t.Context(), config); !errors.Is(err, db.ErrUsage) || !strings.Contains(err.Error(), "InitNodes") {
+	_, err := db.Open(t.Context(), config)
+	if !errors.Is(err, db.ErrUsage) || !strings.Contains(err.Error(), "InitNodes") {
 		t.Fatalf("a new node starts with %v", err)
 	}
 	for _, config.InitNodes = range []int{1, 0} {

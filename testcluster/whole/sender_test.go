@@ -15,8 +15,8 @@ import (
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
-// senderAt returns the Sender of a command at some nodes. Its file has the table restored, and needs the given number of
-// pieces.
+// senderAt returns the Sender of a command at some nodes. Its file has the table restored, and needs the given number
+// of pieces.
 func (c *Cluster) senderAt(pieces int, nodes ...int) *restore.Sender {
 	path := filepath.Join(c.TempDir(), "file")
 	conn, err := sqlite.Open(path, sqlite.Options{Create: true})
@@ -89,8 +89,8 @@ func TestSenderEndsAfterDiscardedUpload(t *testing.T) {
 	})
 }
 
-// The leader executes a relayed restore, and its answer is lost. After any other error than an unknown outcome, a client
-// may repeat the restore, which would erase the writes in between.
+// The leader executes a relayed restore, and its answer is lost. After any other error than an unknown outcome, a
+// client may repeat the restore, which would erase the writes in between.
 func TestRelayedRestoreLosesItsAnswer(t *testing.T) {
 	t.Parallel()
 	Start(t, Options{}, func(c *Cluster) {
