@@ -12,6 +12,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/internal/node/join"
@@ -99,16 +100,18 @@ func (mg *Manager) Admit(ctx context.Context, term raft.Term, request *joinpb.Jo
 	if err := mg.checkProof(request, exporter, key); err != nil {
 		return refuse("%v", err)
 	}
+	if mg.wouldVoteWithoutArchive(request) {
+		return refuse("the leader has an archive, and nothing would be archived while this node leads: " +
+			"start it with the --archive of the other voters, or with --learner")
+	}
 	if id := mg.occupant(request.Address); id != 0 && mg.cluster.MemberWithKey(key) == 0 {
 		return &joinpb.JoinAnswer{Retry: true, Error: fmt.Sprintf("node %d has the address %s and is still connected: "+
 			"unless this node replaces it, correct --advertise or --listen", id, request.Address)}, nil
 	}
-	select {
-	case mg.admitting <- struct{}{}:
-		defer func() { <-mg.admitting }()
-	case <-ctx.Done():
-		return nil, fault.Ended(ctx)
+	if failed := mg.admitting.Take(ctx); failed != nil {
+		return nil, failed
 	}
+	defer mg.admitting.Release()
 	joiner := mg.cluster.MemberWithKey(key)
 	ctx = store.ForOperator(ctx) // the proof shows that an operator wants this node
 	if joiner == 0 {
@@ -129,7 +132,7 @@ func (mg *Manager) Admit(ctx context.Context, term raft.Term, request *joinpb.Jo
 	if result.Err != nil {
 		return refuse("%v", result.Err)
 	}
-	if failed := mg.addLearner(ctx, result.Node); failed != nil {
+	if failed := mg.addLearner(ctx, term, result.Node); failed != nil {
 		return nil, failed
 	}
 	trusted, err := mg.trust.Authorities()
@@ -175,9 +178,7 @@ func (mg *Manager) checkProof(request *joinpb.JoinRequest, exporter, key []byte)
 		}
 		return nil
 	}
-	var id [8]byte
-	copy(id[:], request.TokenId) // with another length the proof fails
-	token, known := mg.engine.Token(id)
+	token, known := mg.tokenOf(request)
 	if !known || !identity.VerifyProof(token.Key, request, exporter) {
 		return model.ErrTokenUnknown
 	}
@@ -187,6 +188,20 @@ func (mg *Manager) checkProof(request *joinpb.JoinRequest, exporter, key []byte)
 		return err
 	}
 	return nil
+}
+
+// wouldVoteWithoutArchive reports whether a joining node lacks the archive that this leader has, and may become a
+// voter. A node with a learner's token first asks to vote, and must get the refusal that makes it a learner.
+func (mg *Manager) wouldVoteWithoutArchive(request *joinpb.JoinRequest) bool {
+	token, _ := mg.tokenOf(request)
+	return mg.hasArchive && request.LacksArchive && !request.Learner && !token.Learner
+}
+
+// tokenOf returns the join token that a request names.
+func (mg *Manager) tokenOf(request *joinpb.JoinRequest) (_ system.Token, known bool) {
+	var id [8]byte
+	copy(id[:], request.TokenId) // with another length the proof fails
+	return mg.engine.Token(id)
 }
 
 // isConnected reports whether a member is this node or has a connection with it.
