@@ -34,7 +34,9 @@
 // Only Publish removes old files, and [Log.ReleaseOldest] on a full disk. While the disk has space, events that are
 // undone therefore have no effect on the range, however large they are.
 //
-// The files of changes are not synced. After a power failure, a node may therefore begin again too.
+// The files of changes are not synced. After a power failure, a node may therefore begin again too. A start
+// checks only the newest file. A reader checks that each earlier one ends where the next one begins. If it finds a gap
+// or damage, it returns a [GoneError], and the range begins with the next file.
 //
 // An error of the disk never prevents that entries are applied. It ends the range in the same way, unless the
 // affected events are undone.
