@@ -118,6 +118,9 @@ func checkRecovered(t *testing.T, dir string, before offline.Copy, recovered boo
 		}
 	}
 	status := n.report.Status().Raft
+	if self, err := datadir.ReadNode(filepath.Join(dir, "node.json")); err != nil || self.Format > 2 {
+		t.Errorf("after a start, the previous release cannot read node.json: %+v, %v", self, err)
+	}
 	if err := n.Close(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -157,7 +160,7 @@ func decide(t *testing.T, dir string) []byte {
 		t.Fatal(err)
 	}
 	content, err := os.ReadFile(filepath.Join(dir, "node.json"))
-	if err != nil || !strings.Contains(string(content), `"format": 2`) {
+	if err != nil || !strings.Contains(string(content), `"format": 3`) {
 		t.Fatalf("node.json is %s, %v", content, err)
 	}
 	return content

@@ -6,6 +6,7 @@
 //   - [Survey] reads the state of a node from its data directory. [Choose] compares several directories and returns the one
 //     with the most advanced log. [Recover] makes its node the only member of the cluster, in a new epoch.
 //   - [Migrate] converts the most advanced directory of a cluster of the first release, with the same result.
+//   - [ContinueAbove] plans for a restored cluster what [Recover] plans too: a jump above its former indexes.
 //   - [FinishRecovery] completes a recovery that was interrupted. Each start of a node calls it.
 //
 // After a crash, the databases of a node can be at different entries (Copy.Applied to Copy.Newest). No function discards an
