@@ -60,17 +60,30 @@ func TestNormalize(t *testing.T) {
 		"select 'unterminated secret":                                    "select ?",
 		"select 1; select 2":                                             "select ?; select ?",
 		// SQLite takes a text in double quotes for a value if no column has this name.
-		`select "a", "b@c" from "t" where "a" = "secret" and "b" in ("x", "y") order by "a"`: `select "a",? from "t" where "a" = ? and "b" in (?) order by "a"`,
-		`insert into "t" ("a") values (lower("x"), null, "y") on conflict ("a") do nothing`:  `insert into "t" ("a") values (lower(?),null,?) on conflict ("a") do nothing`,
-		`select "t"."a" from "t" join "u" on "t"."a" = "u"."a" where "b" like "x"`:           `select "t"."a" from "t" join "u" on "t"."a" = "u"."a" where "b" like ?`,
-		`delete from t where a in (select "a" from "u")`:                                     `delete from t where a in (select "a" from "u")`,
-		"": "",
+		`select "a" from "t" where "x" = "a"`: `select ? from "t" where ? = ?`,
+		`select a in ("x", "y"), lower("x")`:  `select a in (?),lower(?)`,
+		`select "t"."a" from "t" join "u"`:    `select "t"."a" from "t" join "u"`,
+		"":                                    "",
 		// Where only a name can stand, it may have any characters.
 		`select "a b"."c d" as "é" from "a b" join "x-y"`: `select "a b"."c d" as "é" from "a b" join "x-y"`,
 		`update "a b" set "c d" = "e f"`:                  `update "a b" set "c d" = ?`,
 		`insert into "a b" select a is distinct from "x"`: `insert into "a b" select a is distinct from ?`,
 	} {
-		if got := Normalize(text); got != want {
+		if got := Normalize(text, false); got != want {
+			t.Errorf("%q becomes %q, want %q", text, got, want)
+		}
+	}
+}
+
+// A text that has run under strict quotes keeps its names, unless its statement accepts values in double quotes anyway.
+func TestNormalizeUnderStrictQuotes(t *testing.T) {
+	for text, want := range map[string]string{
+		`select "a b" from "t" where "c" = 'x'`:              `select "a b" from "t" where "c" = ?`,
+		`select "a" from t; create table "u"(a default "x")`: `select "a" from t; create table "u"(a default ?)`,
+		`pragma key="x"`:  `pragma key=?`,
+		`vacuum into "x"`: `vacuum into ?`,
+	} {
+		if got := Normalize(text, true); got != want {
 			t.Errorf("%q becomes %q, want %q", text, got, want)
 		}
 	}
@@ -84,7 +97,7 @@ func FuzzNormalize(f *testing.F) {
 		if !utf8.ValidString(text) {
 			return // the protocol does not permit it
 		}
-		got := Normalize(text)
+		got := Normalize(text, false)
 		if len(got) > MaxStatementBytes || !utf8.ValidString(got) {
 			t.Errorf("%d bytes: %q", len(got), got)
 		}

@@ -9,7 +9,11 @@ import (
 
 // Normalize returns a text in which ? replaces each value, and one space replaces white space and comments. Lists of
 // values, and of rows of values, are shortened to one. The result has at most MaxStatementBytes bytes.
-func Normalize(text string) string {
+//
+// SQLite can take a name in double quotes for a value, so ? also replaces one wherever a value can stand.
+// hasStrictQuotes reports that the text has run under strict quotes. That proves them to be names, except in the
+// statements that accept such values regardless.
+func Normalize(text string, hasStrictQuotes bool) string {
 	var out []byte
 	var at position
 	scanner, space := sqltext.NewScanner(text), false
@@ -24,11 +28,13 @@ func Normalize(text string) string {
 		case sqltext.String, sqltext.Blob, sqltext.Number, sqltext.Parameter, sqltext.Illegal:
 			token.Text = "?"
 		case sqltext.Name:
-			if after := scanner; token.Text[0] == '"' && at.mayBeText(token, after.Next()) {
+			if after := scanner; token.Text[0] == '"' && !hasStrictQuotes && !at.needsName(after.Next()) {
 				token.Text = "?"
 			}
+		case sqltext.Word:
+			hasStrictQuotes = hasStrictQuotes && !token.Is("create", "alter", "pragma", "vacuum", "attach", "detach")
 		}
-		at.pass(token)
+		at = position{token, at.previous}
 		if space && !bytes.HasSuffix(out, []byte(",")) {
 			out = append(out, ' ')
 		}
@@ -47,39 +53,15 @@ func Normalize(text string) string {
 type position struct {
 	// previous is the last token, and earlier the one before it.
 	previous, earlier sqltext.Token
-	// depth is the number of open parentheses, and list that within the parentheses after VALUES or IN, or 0.
-	depth, list int
 }
 
-// mayBeText reports whether a name in double quotes is probably a text. SQLite takes it for one if no column has this name.
-func (p *position) mayBeText(name, after sqltext.Token) bool {
-	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
+// needsName reports whether the grammar permits no value between this position and a token.
+func (p position) needsName(after sqltext.Token) bool {
 	switch {
 	case p.previous.Is("from"):
-		return p.earlier.Is("distinct") // IS DISTINCT FROM compares values
+		return !p.earlier.Is("distinct") // IS DISTINCT FROM compares values
 	case p.previous.Is("into"):
-		return !p.earlier.Is("insert", "replace", "ignore", "abort", "fail", "rollback") // VACUUM INTO takes a text
-	case p.previous.Text == "." || after.Text == "." || p.previous.Is("join", "update", "table", "set", "as"):
-		return false
-	case strings.Trim(name.Text, letters+`"`) != "":
-		return true
-	case p.previous.Kind == sqltext.Operator:
-		return !strings.Contains("(),", p.previous.Text) || p.list > 0 && p.depth >= p.list
+		return p.earlier.Is("insert", "replace", "ignore", "abort", "fail", "rollback") // VACUUM INTO takes a text
 	}
-	return p.previous.Is("like", "glob", "regexp", "match", "is", "not", "between", "then", "else")
-}
-
-// pass moves the position behind a token.
-func (p *position) pass(t sqltext.Token) {
-	switch {
-	case t.Text == "(":
-		p.depth++
-	case t.Text == ")":
-		p.depth--
-	case t.Is("values", "in"):
-		p.list = p.depth + 1
-	case t.Is("select"), t.Kind == sqltext.Word && p.depth < p.list:
-		p.list = 0
-	}
-	p.earlier, p.previous = p.previous, t
+	return p.previous.Text == "." || after.Text == "." || p.previous.Is("join", "update", "table", "set", "as")
 }
