@@ -60,18 +60,22 @@ func TestPatternsSelectNoMore(t *testing.T) {
 	}
 }
 
-func TestUnmatched(t *testing.T) {
+func TestCheckPatterns(t *testing.T) {
 	conn := database(t, "create table order_items(a)", "create index by_a on order_items(a)",
 		"create view Totals as select 1", "create virtual table notes using fts5(a)")
-	patterns := []string{"order%", "by_a", `order\_items`, "totals", "notes_data", "notes", "sqlite_schema"}
-	warnings, err := Unmatched(t.Context(), conn, patterns)
-	got := strings.ReplaceAll(strings.Join(warnings, " "), "no table or view matches ", "")
-	if want := `"by_a" "notes_data" "sqlite_schema"`; got != want || err != nil {
-		t.Errorf("got %s, %v; want %s", got, err, want)
+	patterns := []string{"order%", `order\_items`, "totals", "notes"}
+	if err := CheckPatterns(t.Context(), conn, patterns); err != nil {
+		t.Error(err)
+	}
+	for _, name := range []string{"by_a", "notes_data", "sqlite_schema"} {
+		err := CheckPatterns(t.Context(), conn, append(patterns, name))
+		if !errors.Is(err, ErrUnmatched) || !strings.Contains(err.Error(), name) {
+			t.Errorf("%s: got %v", name, err)
+		}
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := Unmatched(ctx, conn, patterns); !errors.Is(err, context.Canceled) {
+	if err := CheckPatterns(ctx, conn, patterns); !errors.Is(err, context.Canceled) {
 		t.Errorf("after the end of its context: %v", err)
 	}
 }

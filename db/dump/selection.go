@@ -2,6 +2,7 @@ package dump
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -54,19 +55,22 @@ func selectNames(
 	return s, nil
 }
 
-// Unmatched returns a warning for each pattern of [Read] that selects nothing. It returns the cause of ctx when ctx
-// ends.
-func Unmatched(ctx context.Context, conn *sqlite.Conn, patterns []string) (warnings []string, _ error) {
+// ErrUnmatched is wrapped by the error for a pattern that selects nothing.
+var ErrUnmatched = errors.New("no table or view matches")
+
+// CheckPatterns returns an error of [ErrUnmatched] if a pattern of [Read] selects nothing. It returns the cause of ctx
+// when ctx ends.
+func CheckPatterns(ctx context.Context, conn *sqlite.Conn, patterns []string) error {
 	tables, err := listTables(conn)
 	if err != nil {
-		return nil, fmt.Errorf("reading the schema: %w", err)
+		return fmt.Errorf("reading the schema: %w", err)
 	}
 	s, err := selectNames(ctx, conn, tables, patterns)
 	if err != nil {
-		return nil, fmt.Errorf("reading the schema: %w", err)
+		return fmt.Errorf("reading the schema: %w", err)
 	}
-	for _, pattern := range s.unmatched {
-		warnings = append(warnings, fmt.Sprintf("no table or view matches %.200q", pattern))
+	if len(s.unmatched) > 0 {
+		return fmt.Errorf("%w %.200q: `.tables` in the shell lists them", ErrUnmatched, s.unmatched[0])
 	}
-	return warnings, nil
+	return nil
 }

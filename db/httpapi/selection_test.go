@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"context"
+	"net/http"
 	"regexp"
 	"strings"
 	"testing"
@@ -21,22 +22,25 @@ func TestDumpOfNamedTables(t *testing.T) {
 		for _, name := range []string{"order", "order_items", "orderXitems", "100% Käse", `a\b`, " x"} {
 			a.must(`create table "` + name + `"(a)`)
 		}
-		content := regexp.MustCompile(`(?m)^(?:CREATE TABLE.*?"(.*)"|-- (warning.*))`)
+		content := regexp.MustCompile(`(?m)^CREATE TABLE.*?"(.*)"`)
 		for query, want := range map[string]string{
-			"order,order_items":          "order;order_items",
-			"+x":                         " x",
-			"order,+ORDER_ITEMS":         "order;order_items",
-			"100%25+Käse&tables=a%5Cb":   `100% Käse;a\b`,
-			"ordres,order,x%0Adrop+view": `warning: no table or view matches "ordres";warning: no table or view matches "x\ndrop view";order`,
+			"order,order_items":        "order;order_items",
+			"+x":                       " x",
+			"order,+ORDER_ITEMS":       "order;order_items",
+			"100%25+Käse&tables=a%5Cb": `100% Käse;a\b`,
 		} {
 			var got []string
 			dump := a.send("GET", "/db/backup?fmt=sql&tables="+query, "").Body.String()
 			for _, match := range content.FindAllStringSubmatch(dump, -1) {
-				got = append(got, match[1]+match[2])
+				got = append(got, match[1])
 			}
 			if strings.Join(got, ";") != want {
 				c.Errorf("the dump of %s is:\n%s", query, dump)
 			}
+		}
+		refused := a.send("GET", "/db/backup?fmt=sql&tables=order,ordres", "")
+		if refused.Code != http.StatusBadRequest || !strings.Contains(refused.Body.String(), `matches "ordres"`) {
+			c.Errorf("the dump of a misspelled table has status %d: %s", refused.Code, refused.Body)
 		}
 	})
 }

@@ -48,7 +48,11 @@ func (c *call) backup() error {
 	}
 	if isDump {
 		return d.send(func(w io.Writer) (uint64, error) {
-			return c.admin().Dump(c.ctx, w, control.DumpOptions{Local: local, Tables: patterns})
+			index, err := c.admin().Dump(c.ctx, w, control.DumpOptions{Local: local, Tables: patterns})
+			if lacksTable(err) {
+				return 0, badRequest(err)
+			}
+			return index, err
 		})
 	}
 	options := control.BackupOptions{Local: local, Quick: c.values.Has("quick")}
@@ -56,6 +60,13 @@ func (c *call) backup() error {
 		d.hasLength, options.Progress = true, func(s control.BackupStage) { d.length = s.Bytes }
 	}
 	return d.send(func(w io.Writer) (uint64, error) { return c.admin().Backup(c.ctx, w, options) })
+}
+
+// lacksTable reports whether a dump has failed because a name selects no table. Its other errors of SQL mean damage.
+func lacksTable(err error) bool {
+	const sqliteError = 1
+	failed, is := errors.AsType[*driver.Error](err)
+	return is && failed.Class == driver.ClassSQL && failed.Code == sqliteError
 }
 
 // nameOmitted tells a client that has selected no database which ones its backup does not contain.
