@@ -48,7 +48,7 @@ func (f *certificateFiles) load() error {
 	for i, name := range []string{f.certificate, f.key} {
 		info, err := os.Stat(name)
 		if err != nil {
-			missing = errors.Join(missing, err)
+			missing = errors.Join(missing, userfile.HideSecret(err))
 			continue
 		}
 		changed[i] = info.ModTime()

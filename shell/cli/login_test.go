@@ -56,7 +56,7 @@ func TestLogins(t *testing.T) {
 	d.command("sql --login prod"+readName, stagingVariables...).expect(t, 0, "default\n", "")
 	d.command("sql"+readName, append(stagingVariables, "RSQLD_LOGIN=prod")...).expect(t, 2, "", "excludes another credential")
 	d.command("sql"+readName, "RSQLD_TOKEN=").expect(t, 2, "", "is empty")
-	d.command("sql --cred "+token).expect(t, 2, "", "open TOKEN")
+	d.command("sql --cred "+token).expect(t, 2, "", "not shown")
 	d.command("sql --login prdo"+readName).expect(t, 2, "", "there is no login prdo")
 
 	w := d.command("database drop shop")

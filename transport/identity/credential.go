@@ -70,7 +70,7 @@ func (c *Credential) PEM() []byte {
 // LoadCredential reads a credential file. Errors contain the name of the file. Errors about its content wrap
 // [ErrCredential].
 func LoadCredential(path string) (*Credential, error) {
-	content, err := userfile.ReadFile(path)
+	content, err := userfile.ReadSecret(path)
 	if unusable, is := errors.AsType[*userfile.ContentError](err); is {
 		return nil, fmt.Errorf("reading the credential %s: %w: %w", path, ErrCredential, unusable)
 	}

@@ -31,7 +31,7 @@ func readProfile(file string) (*profile, error) {
 		paths = []string{awsFile("AWS_CONFIG_FILE", "config"), awsFile("AWS_SHARED_CREDENTIALS_FILE", "credentials")}
 	}
 	for _, path := range paths {
-		text, err := userfile.ReadFile(path)
+		text, err := userfile.ReadSecret(path)
 		switch {
 		case file == "" && errors.Is(err, fs.ErrNotExist):
 		case file == "" && err != nil:
