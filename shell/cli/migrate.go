@@ -19,7 +19,7 @@ func migrateCommand() command {
 		summary: "convert the most advanced stopped node of a cluster of the first release; the others then join it",
 		define: func(flags *pflag.FlagSet) action {
 			data := flags.StringArray("data", nil, "data directory of a stopped node, `DIR`; may be repeated (default "+defaultData+")")
-			yes := flags.Bool("yes", false, "do not ask, also in a terminal")
+			yes := flags.Bool("yes", false, "do not ask")
 			look := flags.Bool("look", false, "show the state of the directories and the most advanced one, and change nothing")
 			return func(ctx context.Context, e *Environment, args []string) error {
 				if *yes && *look {
@@ -39,8 +39,7 @@ func migrateCommand() command {
 	}
 }
 
-// migrate shows the state of the directories and converts the most advanced one. It asks only in a terminal, because the
-// directories of the other nodes keep their entries.
+// migrate shows the state of the directories and converts the most advanced one.
 func (e *Environment) migrate(ctx context.Context, dirs []string, yes, look bool) error {
 	errLooked := errors.New("the directories were shown")
 	done, err := offline.Migrate(ctx, dirs, func(copies []offline.Copy, c offline.Choice) error {
@@ -51,8 +50,11 @@ func (e *Environment) migrate(ctx context.Context, dirs []string, yes, look bool
 		switch {
 		case look:
 			return errLooked
-		case yes || !e.StdinTerminal:
+		case yes:
 			return nil
+		case !e.StdinTerminal:
+			return usageError("a migration cannot be undone: keep a copy of %s, and give --yes as well "+
+				"(or --look to change nothing)", c.Dir)
 		}
 		fmt.Fprintf(e.Stdout, "\nAfter this, node %d is the whole cluster, and the old program cannot open %s. Ensure that no node is running.\n", c.Node, c.Dir)
 		return e.requireYes()

@@ -154,12 +154,12 @@ func TestCluster(t *testing.T) {
 	if _, err := release.Run(w.dir, program, "--data", "n2", "--listen", w.address("n2")); err == nil || !strings.Contains(err.Error(), "rsqld migrate") {
 		t.Fatalf("the start of a member: %v", err)
 	}
-	out := w.run(program, "migrate", "--data", "n1", "--data", "n2", "--data", "n3")
+	out := w.run(program, "migrate", "--yes", "--data", "n1", "--data", "n2", "--data", "n3")
 	_, chosen, _ := strings.Cut(out, "most advanced: ")
 	if chosen = chosen[:2]; chosen == "n1" || !strings.Contains(out, "every acknowledged write is in this one") {
 		t.Fatalf("migrate prints\n%s", out)
 	}
-	if again := w.run(program, "migrate", "n1", "n2", "n3"); !strings.Contains(again, chosen+" has the formats of this program") {
+	if again := w.run(program, "migrate", "--yes", "n1", "n2", "n3"); !strings.Contains(again, chosen+" has the formats of this program") {
 		t.Errorf("the second migrate prints\n%s", again)
 	}
 	w.up(program, chosen)

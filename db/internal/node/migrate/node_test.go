@@ -88,7 +88,7 @@ func TestCluster(t *testing.T) {
 	if _, err := offline.Survey(filepath.Join(stores, "single")); err == nil || !strings.Contains(err.Error(), "rsqld migrate") {
 		t.Errorf("a recovery reads an old directory: %v", err)
 	}
-	if out := rsqld(t, "migrate", "--data", n1, "--data", n2, n3); !strings.Contains(out, "every acknowledged write is in this one") {
+	if out := rsqld(t, "migrate", "--yes", "--data", n1, "--data", n2, n3); !strings.Contains(out, "every acknowledged write is in this one") {
 		t.Errorf("with all directories:\n%s", out)
 	}
 	done, err := offline.Migrate(t.Context(), []string{n1, n2, n3}, nil)
