@@ -68,7 +68,7 @@ func TestHelloSelectsDatabase(t *testing.T) {
 	mustChange(t, n, &commandpb.Command{Body: &commandpb.Command_DropDatabase{DropDatabase: &commandpb.DropDatabase{Id: former, Name: "shop"}}})
 	shop, _ := create("shop"), create("blog")
 	added := mustChange(t, n, &commandpb.Command{Body: &commandpb.Command_SetUser{SetUser: &commandpb.SetUser{
-		Action: commandpb.SetUser_ACTION_CREATE, User: &commandpb.User{Name: "clerk", Role: uint32(identity.RoleAdmin), Database: "shop"}}}})
+		Action: commandpb.SetUser_ACTION_CREATE, User: &commandpb.User{Name: "clerk", Role: uint32(identity.RoleAdmin.Stored()), Database: "shop"}}}})
 	admin, clerk := identity.Principal{Name: "embedded", Role: identity.RoleAdmin}, identity.Principal{Name: "clerk", Issued: raft.Index(added)}
 	const denied = `CLASS_DENIED access denied for clerk: the user may use only the database "shop"`
 	for _, test := range []struct {

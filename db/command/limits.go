@@ -301,7 +301,7 @@ func checkUser(s *commandpb.SetUser) error {
 		return tooLarge("bytes of a user's name", len(u.Name), MaxNameBytes)
 	case len(u.Database) > MaxNameBytes:
 		return checkDatabaseName(u.Database)
-	case changes && (u.Role < 1 || u.Role > 3):
+	case changes && u.Role > 3:
 		return fmt.Errorf("%w: %d is not a role", ErrMalformed, u.Role)
 	case s.Token == nil:
 		return nil

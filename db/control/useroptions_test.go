@@ -8,20 +8,25 @@ import (
 
 func TestUserOptionsAreRefused(t *testing.T) {
 	for line, want := range map[string]string{
-		"add ann disabled=true":      "does not apply",
-		"add ann database=":          "not the name of a database",
-		"revoke ann label=a label=b": "two values",
-		"add ann ttl=36501d":         "100 years",
-		"token ann disabled=true":    "does not apply",
-		"set ann database=shop":      "cannot be changed",
-		"revoke ann label=":          "selects no token",
-		"revoke ann id":              "selects no token",
-		"tokens ann database=shop":   "does not apply",
-		"remove ann label=old":       "does not apply",
-		"remove ann disabled=true":   "does not apply",
-		"remove ann id=12ab":         "does not apply",
-		"list database=shop":         "takes no database",
-		"tokens":                     "requires the name",
+		"add ann disabled=true":                  "does not apply",
+		"add ann database=":                      "not the name of a database",
+		"revoke ann label=a label=b":             "two values",
+		"add ann ttl=36501d":                     "100 years",
+		"token ann disabled=true":                "does not apply",
+		"set ann database=shop":                  "cannot be changed",
+		"revoke ann label=":                      "selects no token",
+		"revoke ann id":                          "selects no token",
+		"tokens ann database=shop":               "does not apply",
+		"remove ann label=old":                   "does not apply",
+		"remove ann disabled=true":               "does not apply",
+		"remove ann id=12ab":                     "does not apply",
+		"list database=shop":                     "takes no name and no option",
+		"add ann credential=certificate label=x": "has no label",
+		"set ann label=x role=read":              "does not apply",
+		"revoke ann ttl=1h":                      "does not apply",
+		"remove ann credential=certificate":      "does not apply",
+		"token ann role=monitor":                 "only a user",
+		"tokens":                                 "requires the name",
 	} {
 		args := strings.Fields(line)
 		if _, _, err := ParseUserOptions(args[0], args[1:]); err == nil || !strings.Contains(err.Error(), want) {
@@ -30,24 +35,9 @@ func TestUserOptionsAreRefused(t *testing.T) {
 	}
 }
 
-func TestUserOptionsAreIgnored(t *testing.T) {
-	for line, want := range map[string]string{
-		"add ann credential=certificate label=x":      "add ann credential=certificate",
-		"add ann role=admin role=read disabled=false": "add ann role=read",
-		"set ann label=x role=read":                   "set ann role=read",
-		"revoke ann ttl=1h":                           "revoke ann",
-		"remove ann ttl=1h":                           "remove ann",
-		"remove ann credential=certificate":           "remove ann",
-	} {
-		args := strings.Fields(line)
-		name, given, err := ParseUserOptions(args[0], args[1:])
-		o, warnings := given.Applicable(args[0])
-		if got := strings.Join(o.Args(args[0], name), " "); err != nil || got != want || len(warnings) != 1 {
-			t.Errorf("%s: got %s with %q, %v", line, got, warnings, err)
-		}
-		if given.check(args[0], name) == nil {
-			t.Errorf("%s: a method ignores an option silently", line)
-		}
+func TestLastUserOptionApplies(t *testing.T) {
+	if _, o, err := ParseUserOptions("add", []string{"ann", "role=admin", "role=read"}); err != nil || o.Role != "read" {
+		t.Errorf("got %+v, %v", o, err)
 	}
 }
 

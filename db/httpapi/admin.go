@@ -91,6 +91,12 @@ type account struct {
 	Database string `json:"database,omitempty"`
 }
 
+// has reports whether the role of the user includes another one.
+func (user account) has(role identity.Role) bool {
+	own, err := identity.ParseRole(user.Role)
+	return err == nil && own >= role
+}
+
 func (a *API) account(r *http.Request) (user account, err error) {
 	err = a.administer(r, func(ctx context.Context, c control.Client) error {
 		me, err := c.WhoAmI(ctx)
@@ -110,7 +116,7 @@ func (a *API) user(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, http.StatusOK, user)
 }
 
-// forCluster is requireUser for a path that concerns all databases. It refuses bound users, and with RoleAdmin all other roles.
+// forCluster is requireUser for a path that concerns all databases. It refuses bound users and lower roles.
 func (a *API) forCluster(role identity.Role, next http.Handler, accepted bodies) http.Handler {
 	return ignoreSelection(a.requireUser(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch user, err := a.account(r); {
@@ -119,8 +125,8 @@ func (a *API) forCluster(role identity.Role, next http.Handler, accepted bodies)
 		case user.Database != "":
 			writeError(w, refuse(http.StatusForbidden, "FORBIDDEN",
 				"this request concerns the whole cluster, and the user is bound to the database %s: use a token without a database", user.Database))
-		case role == identity.RoleAdmin && user.Role != role.String():
-			writeError(w, refuse(http.StatusForbidden, "FORBIDDEN", "this request needs the role admin"))
+		case !user.has(role):
+			writeError(w, refuse(http.StatusForbidden, "FORBIDDEN", "this request needs the role %s", role))
 		default:
 			next.ServeHTTP(w, r)
 		}

@@ -120,13 +120,13 @@ func New(node Node, o Options) (*API, error) {
 // user, and so may concern all databases, need forCluster.
 func (a *API) routes() {
 	a.healthRoutes()
-	a.mux.Handle("GET /metrics", a.forCluster(identity.RoleRead, metricsHandler(a.node), bodies{}))
+	a.mux.Handle("GET /metrics", a.forCluster(identity.RoleMonitor, metricsHandler(a.node), bodies{}))
 	a.mux.Handle("GET /v1/statements", a.requireUser(a.activity("statements"), bodies{}))
 	a.mux.Handle("GET /v1/plans", a.requireUser(a.activity("plans"), bodies{}))
 	a.mux.Handle("GET /v1/sessions", a.forCluster(identity.RoleAdmin, a.activity("sessions"), bodies{}))
 	a.mux.Handle("GET /v1/changes", a.requireUser(http.HandlerFunc(a.changes), bodies{}))
 	a.mux.Handle("GET /v1/watch", a.forCluster(identity.RoleRead, http.HandlerFunc(a.watch), bodies{}))
-	a.mux.Handle("GET /v1/status", a.forCluster(identity.RoleRead, http.HandlerFunc(a.survey), bodies{}))
+	a.mux.Handle("GET /v1/status", a.forCluster(identity.RoleMonitor, http.HandlerFunc(a.survey), bodies{}))
 	a.mux.Handle("GET /v1/user", permitNoSelection(a.requireUser(http.HandlerFunc(a.user), bodies{})))
 	a.mux.Handle("GET /v1/path", a.forCluster(identity.RoleRead, http.HandlerFunc(a.path), bodies{}))
 	a.mux.Handle("GET /v1/databases", ignoreSelection(a.requireUser(http.HandlerFunc(a.databases), bodies{})))

@@ -121,7 +121,7 @@ func (a *API) nameConflict(r *http.Request, action, name string, o control.UserO
 	case user == nil:
 		return err
 	case cmp.Or(user.Database, control.AllDatabases) != o.Database,
-		action == "add" && user.Role != cmp.Or(o.Role, identity.RoleWrite.String()):
+		action == "add" && user.Role != cmp.Or(o.Role, control.DefaultRole):
 		return refuse(http.StatusBadRequest, "USER_NAME_TAKEN",
 			"user %q: there is a user of this name with another database or role: choose another name", name)
 	case action == "add":

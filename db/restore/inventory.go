@@ -72,13 +72,14 @@ func TakeInventory(root *engine.Engine) Inventory {
 	}
 	tokens := make(map[string][]Token)
 	for hash, t := range s.Users.Tokens() {
-		token := Token{hex.EncodeToString(hash[:]), t.Label, roleName(t.Role), timeOf(t.Expires)}
+		token := Token{hex.EncodeToString(hash[:]), t.Label, tokenRole(t.Role), timeOf(t.Expires)}
 		tokens[t.User] = append(tokens[t.User], token)
 	}
 	for _, u := range s.Users.All() {
 		own := tokens[u.Name]
 		slices.SortFunc(own, func(a, b Token) int { return cmp.Compare(a.SHA256, b.SHA256) })
-		in.Users = append(in.Users, User{u.Name, roleName(u.Role), u.Database, u.Disabled, timeOf(u.Expires), own})
+		role := identity.StoredRole(u.Role).String()
+		in.Users = append(in.Users, User{u.Name, role, u.Database, u.Disabled, timeOf(u.Expires), own})
 	}
 	for _, a := range s.Authorities {
 		in.Authorities = append(in.Authorities, a.Certificate)
@@ -89,11 +90,12 @@ func TakeInventory(root *engine.Engine) Inventory {
 	return in
 }
 
-func roleName(role uint8) string {
+// tokenRole returns the name of the role that limits a token, or "" if it has none.
+func tokenRole(role uint8) string {
 	if role == 0 {
 		return ""
 	}
-	return identity.Role(role).String()
+	return identity.StoredRole(role).String()
 }
 
 func timeOf(unixNano int64) time.Time {
@@ -122,7 +124,7 @@ func (t Token) check() error {
 	if hash, err := hex.DecodeString(t.SHA256); err != nil || len(hash) != len(identity.UserTokenHash(nil)) {
 		return errors.New("the hash of a token is not a SHA-256 in hexadecimal digits")
 	}
-	_, err := identity.ParseRole(cmp.Or(t.Role, identity.RoleAdmin.String()))
+	_, err := identity.ParseTokenRole(cmp.Or(t.Role, identity.RoleAdmin.String()))
 	if t.Expires.Equal(timeOf(system.RevokedExpiry)) {
 		return err
 	}

@@ -1,11 +1,11 @@
-# An example: replace the addresses, and store the token of `rsqld user add prometheus --role read` in the file.
+# An example: replace the addresses, and store the token of `rsqld user add prometheus --role monitor` in the file.
 scrape_configs:
   - job_name: rsqld
     scrape_interval: 15s
     scheme: https
     tls_config:
-      # The certificate of the cluster contains no host name. With --http-cert, replace this line by ca_file.
-      insecure_skip_verify: true
+      # The CA that has signed the nodes' --http-cert, see docs/http.md. Omit it if the system trusts that CA.
+      ca_file: rsqld-https-ca.crt
     authorization:
       credentials_file: rsqld-token
     static_configs:

@@ -76,7 +76,7 @@ func TestAllDatabases(t *testing.T) {
 	o.must("database drop a1 --yes")
 	o.withDatabases("a1")
 	mustContain(t, o.command(migrate+" --match a?").output(t, 0), "done: 1, done before: 1")
-	token, _ = o.must("user add reader --role read")
+	token, _ = o.must("user add reader --role read --database *")
 	o.must(count + " --token @" + writeFile(t, dir, "token", token))
 }
 
@@ -123,7 +123,7 @@ func TestMigrationKeepsReferringRows(t *testing.T) {
 func TestQuestionToAllTakesNoLock(t *testing.T) {
 	o := newOperator(t, 0)
 	o.must(`sql -c "pragma user_version=7"`)
-	reader, _ := o.must("user add reader --role read")
+	reader, _ := o.must("user add reader --role read --database *")
 	cluster, holder, err := o.command("").dial(t.Context(), target{address: o.cluster.Address(1), credential: o.cluster.Credential()})
 	if err != nil {
 		t.Fatal(err)

@@ -50,9 +50,9 @@ func TestArchiveFlags(t *testing.T) {
 		{[]string{address, "--archive-key=@" + file + ".missing"}, "keys.missing"},
 		{[]string{address, "--archive-key=@" + dir}, "reading the keys"},
 		{[]string{"--archive-key=@" + file}, "add --archive"},
-		{[]string{address + "?key=" + secret}, "have no effect"},
-		{[]string{address + "?endpoint=" + secret}, "set AWS_ENDPOINT_URL"},
-		{[]string{"--archive=file://id:" + secret + "@/x"}, "have no effect"},
+		{[]string{address + "?key=" + secret}, "takes no credentials and no options"},
+		{[]string{address + "?endpoint=" + secret}, "AWS_ENDPOINT_URL"},
+		{[]string{"--archive=file://id:" + secret + "@/x"}, "takes no credentials and no options"},
 		{[]string{"--archive=file://id:" + secret + "/@/x"}, "is neither"},
 	} {
 		var o archiveOptions

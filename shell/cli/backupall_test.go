@@ -87,7 +87,7 @@ func TestBackUpAndRestoreAll(t *testing.T) {
 	t.Run("twice", func(t *testing.T) {
 		operator{t, restored.cluster}.must("backup --all --force " + dir)
 		third := newOperator(t, 0)
-		third.must("user add bob --role read")
+		third.must("user add bob --role read --database *")
 		third.fails("restore --all --yes --keep-tokens "+dir, 1, "other rights, so their saved tokens are not valid: bob")
 		third.prints("sql"+ann+readName, "shop\n")
 		third.must("ca rotate")
@@ -118,7 +118,7 @@ func TestTokensOfLaterRestore(t *testing.T) {
 // savedFrom returns the backup of a cluster with a token.
 func savedFrom(o operator) string {
 	dir := o.TempDir()
-	o.must("user add eve")
+	o.must("user add eve --database *")
 	o.must("backup --all " + dir)
 	return dir
 }
@@ -194,7 +194,7 @@ func TestRestoreAllInPlace(t *testing.T) {
 	o.must("ca rotate --finish --force")
 	o.fails(restore, 1, "has ended these tokens")
 	o.must("set cluster.restore_key=off")
-	o.must("user add eve")
+	o.must("user add eve --database *")
 	o.must("backup --all --force " + dir)
 	if _, err := os.Stat(filepath.Join(dir, "databases-2", "restore.key")); err == nil {
 		t.Error("the backup has a restore key")

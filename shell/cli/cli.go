@@ -153,7 +153,7 @@ func (e *Environment) run(c command, args []string) error {
 	if args, err = e.arguments(c, flags); err != nil {
 		return err
 	}
-	if err := e.restrictFlags(c, flags, args); err != nil {
+	if err := restrictFlags(c, flags, args); err != nil {
 		return err
 	}
 	visible := visibleSecrets(flags)

@@ -186,7 +186,7 @@ func testBoundUser(o operator) {
 	if name := nameInFile(o.T, file); name != "shop" {
 		o.Errorf("the backup contains %q", name)
 	}
-	o.must("user add joe -o " + writeFile(o.T, o.TempDir(), "empty", "")) // the refused commands have not added the user
+	o.must("user add joe --database * -o " + writeFile(o.T, o.TempDir(), "empty", "")) // the refused commands have not added the user
 }
 
 func testSet(o operator) {

@@ -200,6 +200,9 @@ func (f *fakeClient) Control(ctx context.Context, verb string, args ...string) (
 	if verb == "health" {
 		return nil, &driver.Error{Class: driver.ClassNoQuorum, Message: "no quorum", Offset: -1}
 	}
+	if verb == "user" && (args[0] == "add" || args[0] == "token") {
+		return &fakeResults{columns: []driver.Column{{Name: "token"}}, rows: [][]any{{words}}}, nil
+	}
 	if rows, known := f.cluster.rows[verb]; known {
 		return &fakeResults{columns: fakeColumns[verb], rows: rows}, nil
 	}
@@ -215,6 +218,7 @@ var fakeColumns = map[string][]driver.Column{
 	"may_stop": {{Name: "node"}, {Name: "refusal"}},
 	"survey":   {{Name: "survey"}},
 
+	"databases":     {{Name: "name"}, {Name: "id"}, {Name: "bytes"}},
 	"incident_list": {{Name: "incident"}},
 	"acknowledge":   {{Name: "incident"}},
 }

@@ -40,17 +40,12 @@ const otherVariables = `
 | ´RSQLD_MODERNC_VERSION´ | the [version of modernc.org/sqlite](move.md#driver-versions) that such a program had |
 | ´RSQLD_BUILTIN_FUNCTIONS´ | the functions of such a program that [rsqld's own replace](move.md#regexp), such as ´regexp´ |
 | ´RSQLD_RECURSIVE_TRIGGERS´ | ´on´ makes the triggers of such a program recursive |
-| ´RSQLD_YES´, ´RSQLD_FORCE´, ´RSQLD_SKIP´, ´RSQLD_ACCEPT_LOSS´ | Do not export these: they set their flags, so that every later command accepts a loss without a question |
 | ´GOMAXPROCS´, ´GOGC´, ´GOMEMLIMIT´ | [Go's runtime](contributing/internals.md#gos-runtime) |
 | ´VISUAL´, ´EDITOR´, ´PAGER´, ´NO_COLOR´, ´TERM´ | the editor, the pager and the colours of the shell |
 | ´XDG_CONFIG_HOME´ | on Linux, [logins](operations.md#log-in) are in ´rsqld/logins´ below it, by default below ´~/.config´ |
 | ´XDG_STATE_HOME´ | the shell keeps its history in ´rsqld/history´ below it, by default below ´~/.local/state´ |
 | ´TMPDIR´ | temporary files of restores, dumps and imports |
 `
-
-// unlistedVariables work, but the manual does not suggest them. Each gives consent to a loss, which should hold for one
-// call and not for every later command of a shell.
-var unlistedVariables = []string{"RSQLD_ACCEPT_LOSS", "RSQLD_FORCE", "RSQLD_SKIP", "RSQLD_YES"}
 
 // connectionFlags are listed once for all commands that have --addr.
 var connectionFlags = []string{"addr", "cred", "token", "login", "data"}
@@ -150,7 +145,7 @@ func writeVariables(w io.Writer) {
 	for _, c := range commands() {
 		flags, _ := c.flags()
 		flags.VisitAll(func(f *pflag.Flag) {
-			if name, has := variableOf(f); has && !f.Hidden && !slices.Contains(unlistedVariables, name) {
+			if name, has := variableOf(f); has && !f.Hidden {
 				users[name] = append(users[name], c.name)
 			}
 		})

@@ -12,7 +12,6 @@ import (
 const (
 	flagActions     = "actions"
 	variableActions = "actions of the variable"
-	strictFlag      = "refused by other actions"
 )
 
 // variablesFor declares the actions, separated by commas, that read the variables of some flags. Any other action
@@ -23,20 +22,11 @@ func variablesFor(flags *pflag.FlagSet, actions string, names ...string) {
 	}
 }
 
-// usedBy declares the actions that use some flags and their variables. Any other action warns of such a flag.
-func usedBy(flags *pflag.FlagSet, actions string, names ...string) {
+// onlyWith declares the actions that use some flags and their variables. Any other action refuses such a flag.
+func onlyWith(flags *pflag.FlagSet, actions string, names ...string) {
 	variablesFor(flags, actions, names...)
 	for _, name := range names {
 		annotate(flags, name, flagActions, strings.Split(actions, ",")...)
-	}
-}
-
-// onlyWith declares the actions that use some flags and their variables. Any other action refuses such a flag, so no
-// release may have accepted it there.
-func onlyWith(flags *pflag.FlagSet, actions string, names ...string) {
-	usedBy(flags, actions, names...)
-	for _, name := range names {
-		annotate(flags, name, strictFlag)
 	}
 }
 
@@ -47,20 +37,16 @@ func annotate(flags *pflag.FlagSet, name, key string, values ...string) {
 }
 
 // restrictFlags applies these declarations, before the environment has set any flag.
-func (e *Environment) restrictFlags(c command, flags *pflag.FlagSet, args []string) (err error) {
+func restrictFlags(c command, flags *pflag.FlagSet, args []string) (err error) {
 	if len(args) == 0 || !slices.Contains(c.actions, args[0]) {
 		return nil // the command reports it
 	}
 	flags.VisitAll(func(flag *pflag.Flag) {
 		actions, restricted := flag.Annotations[flagActions]
-		if restricted && flag.Changed && !slices.Contains(actions, args[0]) {
+		isDefault := flag.Value.Type() == "bool" && flag.Value.String() == flag.DefValue // as in --learner=false
+		if restricted && flag.Changed && !isDefault && !slices.Contains(actions, args[0]) {
 			users := cmp.Or(strings.Join(actions, ", "), "a new "+c.name)
-			misplaced := usageError("--%s applies to %s, not to %s", flag.Name, users, args[0])
-			if _, isStrict := flag.Annotations[strictFlag]; isStrict && flag.Value.String() != flag.DefValue {
-				err = cmp.Or(err, misplaced)
-			} else {
-				e.warnf("%v", misplaced)
-			}
+			err = cmp.Or(err, usageError("--%s applies to %s, not to %s", flag.Name, users, args[0]))
 		}
 		if readers, has := flag.Annotations[variableActions]; has && !slices.Contains(readers, args[0]) {
 			withoutVariables(flags, flag.Name)

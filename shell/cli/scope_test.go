@@ -58,7 +58,7 @@ func TestEachOptionCounts(t *testing.T) {
 				}
 			})
 			if got := strings.Join(ignored, " "); got != laterFlags[name] {
-				t.Errorf("%s accepts %q without an effect, want %q: see usedBy", name, got, laterFlags[name])
+				t.Errorf("%s accepts %q without an effect, want %q: see onlyWith", name, got, laterFlags[name])
 			}
 		}
 	}
@@ -94,7 +94,7 @@ func observe(t *testing.T, line string) (seen string) {
 }
 
 func TestVariableOfOtherAction(t *testing.T) {
-	for line, want := range map[string]string{"user revoke ann": "user revoke ann", "user add ann": "user add ann role=read label=x"} {
+	for line, want := range map[string]string{"user revoke ann": "user revoke ann", "user token ann": "user token ann role=read label=x"} {
 		w := newWorld(strings.Fields(line)...)
 		w.variables["RSQLD_ROLE"], w.variables["RSQLD_LABEL"] = "read", "x"
 		if w.output(t, 0); !slices.Equal(w.cluster.control, []string{want}) {

@@ -23,10 +23,6 @@ func (e *Environment) userCertificate(
 	if err != nil {
 		return usageError("--output cannot replace %s: %w", path, err)
 	}
-	o, warnings := o.Applicable(action)
-	for _, warning := range warnings {
-		e.warnf("%s", warning)
-	}
 	return e.administer(ctx, t, func(c control.Client) error {
 		issue := c.NewCredential
 		if action == "add" {

@@ -11,14 +11,14 @@ import (
 // The node judges the options too, because the shells of earlier releases do not.
 func TestOptionsOfCertificate(t *testing.T) {
 	o, file := newOperator(t, 0), filepath.Join(t.TempDir(), "c.pem")
-	o.command("user add ann --ttl 2h --label x -o "+file).expect(t, 0, "", "warning: a certificate has no label")
+	o.must("user add ann --ttl 2h -o " + file)
 	o.must("user add bob")
 	admin := target{address: o.cluster.Address(1), credential: o.cluster.Credential()}
 	for _, c := range []struct {
 		user, option string
 		code         int
 	}{
-		{"ann", "label=x", 0}, {"ann", "role=write", 0}, {"ann", "role=admin", 0}, {"ann", "role=read", 1},
+		{"ann", "role=write", 0}, {"ann", "role=admin", 0}, {"ann", "role=read", 1},
 		{"ann", "ttl=3h", 0}, {"ann", "ttl=1h", 1}, {"bob", "ttl=never", 0}, {"bob", "ttl=3h", 1},
 	} {
 		o.command("user token "+c.user+" --"+c.option+" -o "+file).output(t, c.code)

@@ -130,7 +130,3 @@ func TestOwnBackupEndsOrigin(t *testing.T) {
 	mustContain(t, o.command(foreign).output(t, 1), "ann: failed: the name belongs to another database now")
 	o.fails("sql"+tenant+readName, 1, "no such table")
 }
-
-func TestArchiveVerifyIgnoresMoment(t *testing.T) {
-	newOperator(t, 0).fails("archive verify --time 5m --index 7 "+fileURL(t.TempDir()), 1, "contains no archive")
-}

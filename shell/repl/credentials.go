@@ -8,6 +8,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/shell/internal/wholefile"
 )
 
 // dotToken prints only the text of a new token. All other answers are tables.
@@ -34,7 +35,13 @@ func (options Token) run(ctx context.Context, s *Shell) error {
 		options[i] = "ttl=" + ttl.String() // the first releases know no days
 	}
 	s.warnOfOverrides(options)
-	return s.copyable(ctx, "token", options)
+	return s.printSecret(func() (token string, err error) {
+		_, err = control.New(s.Client.Control).Visit(ctx, "token", options, func(row []any) error {
+			token = plainText(row[0], "")
+			return nil
+		})
+		return token, err
+	})
 }
 
 // userActions are the first arguments of .user.
@@ -57,43 +64,52 @@ func dotUser(ctx context.Context, s *Shell, args []string) error {
 		}
 	}
 	s.warnOfOverrides(options)
-	return User{Action: action, Name: name, UserOptions: o, HasArguments: len(args) > 1}.run(ctx, s)
+	return User{Action: action, Name: name, UserOptions: o}.run(ctx, s)
 }
 
-// User is the Operation of .user.
+// User is the Operation of .user. Its options are a result of [control.ParseUserOptions].
 type User struct {
 	Action, Name string
 	control.UserOptions
-	// HasArguments reports that anything follows the action.
-	HasArguments bool
 }
 
-// run prints only the text of a new token. All other answers are tables.
+// run prints only the text of a new credential. All other answers are tables.
 func (u User) run(ctx context.Context, s *Shell) error {
-	action, name := u.Action, u.Name
-	o, warnings := u.Applicable(action)
-	for _, warning := range warnings {
-		s.warnf("%s", warning)
+	c := control.New(s.Client.Control)
+	switch u.Action {
+	case "list":
+		return s.control(ctx, "user", u.Action)
+	case "add":
+		if u.Database == "" && s.Selected && s.database() != driver.DefaultDatabase {
+			return fmt.Errorf("the shell uses the database %s, which binds no user: add database=%[1]s, "+
+				"or database=* for a user of all databases", s.database())
+		}
+		return s.printSecret(func() (string, error) { return c.AddUser(ctx, u.Name, u.UserOptions) })
+	case "token":
+		return s.printSecret(func() (string, error) { return c.NewCredential(ctx, u.Name, u.UserOptions) })
+	case "revoke", "remove":
+		return s.copyable(ctx, "user", u.Args(u.Action, u.Name))
 	}
-	switch {
-	case action == "list":
-		if u.HasArguments {
-			s.warnf("user list takes no name and no option, and shows all users")
-		}
-		return s.control(ctx, "user", action)
-	case action == "add" && o.Database == "" && s.Selected && s.database() != driver.DefaultDatabase:
-		return fmt.Errorf("the shell uses the database %s, which binds no user: add database=%[1]s, "+
-			"or run .use default first for a user of all databases", s.database())
-	case action == "token" && o.Certificate:
-		text, err := control.New(s.Client.Control).NewCredential(ctx, name, o)
-		if err == nil {
-			fmt.Fprintln(s.Out(), text)
-		}
+	return s.control(ctx, "user", u.Args(u.Action, u.Name)...)
+}
+
+// printSecret creates a secret, and prints only its text in every output mode. It first makes the file of the output
+// private, so that a refusal leaves no secret behind.
+func (s *Shell) printSecret(create func() (string, error)) error {
+	output := s.Stdout
+	if k := s.sink(); k.file != nil {
+		output = k.file
+	} else if k.reader != nil {
+		output = nil // the command decides where the text goes
+	}
+	if err := wholefile.MakePrivate(output); err != nil {
 		return err
-	case action != "tokens" && action != "set":
-		return s.copyable(ctx, "user", o.Args(action, name))
 	}
-	return s.control(ctx, "user", o.Args(action, name)...)
+	secret, err := create()
+	if err == nil {
+		fmt.Fprintln(s.Out(), secret)
+	}
+	return err
 }
 
 // credentialOptions returns options in the form key=value. They may also be written as the flags of the commands.

@@ -15,7 +15,7 @@ type habit struct {
 
 // Advice that several habits have.
 const (
-	editUsers  = "use .user add NAME role=read|write|admin"
+	editUsers  = "use .user add NAME role=read|write|admin database=NAME"
 	changeFeed = "programs receive changed rows over HTTP: docs/changes.md describes the change feed"
 	plans      = "use .eqp on: in a query plan, SCAN means that no index is used"
 )

@@ -79,7 +79,7 @@ func (n *node) must(args ...string) string {
 // token creates a user with a role.
 func (n *node) token(role string) string {
 	n.Helper()
-	return n.must("user", "add", role+"-user", "--role", role)
+	return n.must("user", "add", role+"-user", "--role", role, "--database", "*")
 }
 
 // sql executes statements in the shell, and returns a line for each row, with | between the values.

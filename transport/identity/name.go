@@ -19,21 +19,39 @@ type Cluster = [16]byte
 type Role uint8
 
 const (
-	// RoleRead permits statements that only read.
-	RoleRead Role = iota + 1
+	// RoleMonitor permits reading the health and the metrics of the cluster, and no row or statement.
+	RoleMonitor Role = iota + 1
+	// RoleRead also permits statements that only read.
+	RoleRead
 	// RoleWrite permits all statements.
 	RoleWrite
 	// RoleAdmin also permits administrative commands.
 	RoleAdmin
 )
 
-var roles = map[Role]string{RoleRead: "read", RoleWrite: "write", RoleAdmin: "admin"}
+var roles = map[Role]string{RoleMonitor: "monitor", RoleRead: "read", RoleWrite: "write", RoleAdmin: "admin"}
 
 func (r Role) String() string {
 	if text, known := roles[r]; known {
 		return text
 	}
 	return fmt.Sprintf("Role(%d)", uint8(r))
+}
+
+// Stored returns the number of a role in databases, log entries and messages. RoleMonitor has the number 0, to which a
+// release without this role grants nothing. A token stores 0 if it has no role of its own, so it cannot have that one.
+func (r Role) Stored() uint8 { return uint8(r - RoleMonitor) }
+
+// StoredRole is the inverse of [Role.Stored].
+func StoredRole(number uint8) Role { return RoleMonitor + Role(number) }
+
+// ParseTokenRole is [ParseRole] for the role that limits a token.
+func ParseTokenRole(text string) (Role, error) {
+	role, err := ParseRole(text)
+	if role == RoleMonitor {
+		return 0, errors.New("only a user can have the role monitor, and not a single token: add a user with this role")
+	}
+	return role, err
 }
 
 // ParseRole is the inverse of [Role.String].
@@ -43,7 +61,7 @@ func ParseRole(text string) (Role, error) {
 			return role, nil
 		}
 	}
-	return 0, fmt.Errorf("unknown role %q: use read, write or admin", text)
+	return 0, fmt.Errorf("unknown role %q: use monitor, read, write or admin", text)
 }
 
 // MaxName bounds the name of a client in bytes.

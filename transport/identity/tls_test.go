@@ -156,7 +156,7 @@ func TestServerRefuses(t *testing.T) {
 		"a client among peers":     {as(w.client.Certificate), "may not use rsqld-peer/1"},
 		"a node as a client":       {clientTLS(ProtocolSQL, only(w.authority), w.two.Certificate), "may not use rsqld-sql/1"},
 		"the authority itself":     {as(tls.Certificate{Certificate: [][]byte{w.authority.Certificate.Raw}, PrivateKey: w.authority.key}), "not an rsqld certificate"},
-		"a role nobody knows":      {as(forge(t, w.authority, func(c *x509.Certificate) { c.URIs[0] = clientURI(w.authority.Cluster, "eve", "role=Role(0)") })), "use read, write or admin"},
+		"a role nobody knows":      {as(forge(t, w.authority, func(c *x509.Certificate) { c.URIs[0] = clientURI(w.authority.Cluster, "eve", "role=Role(0)") })), "use monitor, read, write or admin"},
 		"no certificate for peers": {as(tls.Certificate{}), "no certificate was sent"},
 		"a role for long": {clientTLS(ProtocolSQL, only(w.authority), forge(t, w.authority, func(c *x509.Certificate) {
 			c.URIs[0], c.NotAfter = clientURI(w.authority.Cluster, "eve", "role=admin"), time.Now().Add(KeyHolderValidity+time.Minute)

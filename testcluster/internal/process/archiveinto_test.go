@@ -18,7 +18,6 @@ func TestArchiveInto(t *testing.T) {
 	o.at(p, "sql", "-c", "create table t(x); insert into t values (zeroblob(2000000))")
 	o.at(p, "sql", "--database", "shop", "-c", "create table t(x); insert into t values ('early')")
 	o.run(0, []string{"archive", "snapshot", "--data", filepath.Dir(AdminOf(p))}, "archived a snapshot")
-	o.at(p, "archive", "snapshot", "--data", t.TempDir())
 	index := regexp.MustCompile(`entry (\d+)`).FindStringSubmatch(o.at(p, "archive", "snapshot"))[1]
 	o.at(p, "sql", "--database", "shop", "-c", "insert into t values ('late')")
 	into := func(name string, args ...string) []string {

@@ -140,7 +140,7 @@ func TestMonitoring(t *testing.T) {
 	nodes := Trio(t, "--http", "127.0.0.1:0", "--disk-reserve", "64MiB", "--set", "databases.max_bytes=1GiB",
 		"--archive", fileURL(t.TempDir()))
 	n1 := nodes[0]
-	token := n1.NewUser("prometheus", "read")
+	token := n1.NewUser("prometheus", "monitor")
 	n1.Exec("create table t(a)", "insert into t values(1)")
 	n1.expectHTTP("/metrics", token, http.StatusOK, "rsqld_term")
 	_, metrics, err := n1.fetch(t.Context(), "/metrics", token)

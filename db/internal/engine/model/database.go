@@ -44,9 +44,10 @@ func CheckDatabaseName(name string) error {
 
 // Stored values of the users' roles. A higher role includes the lower ones. Package identity defines their names.
 const (
-	RoleRead  = 1
-	RoleWrite = 2
-	RoleAdmin = 3
+	RoleMonitor = 0
+	RoleRead    = 1
+	RoleWrite   = 2
+	RoleAdmin   = 3
 )
 
 // ContentHash is the hash of one database in a verification, or the reason why it has none.

@@ -53,14 +53,17 @@ func AccountOf(p *sqlpb.Principal) Account {
 	}
 	switch p.Role {
 	case sqlpb.Role_ROLE_READ, sqlpb.Role_ROLE_WRITE, sqlpb.Role_ROLE_ADMIN:
-		a.Fixed = identity.Role(p.Role)
+		a.Fixed = identity.StoredRole(uint8(p.Role))
 	}
 	return a
 }
 
 // Wire returns the account in the form that AccountOf reads.
 func (a *Account) Wire() *sqlpb.Principal {
-	p := &sqlpb.Principal{Name: a.Name, Role: sqlpb.Role(a.Fixed), Issued: uint64(a.Issued)}
+	p := &sqlpb.Principal{Name: a.Name, Issued: uint64(a.Issued)}
+	if a.Fixed != 0 {
+		p.Role = sqlpb.Role(a.Fixed.Stored())
+	}
 	if a.Token != [32]byte{} {
 		p.Token = a.Token[:]
 	}

@@ -73,7 +73,7 @@ func (ch *Checker) Role(a *Account) (identity.Role, error) {
 // cluster.learner_role limits only the requests that a learner relays, so that administrators can take backups there.
 func (ch *Checker) localRole() identity.Role {
 	if ch.engine.LearnerRoleIsSet() && !ch.replica.Status().Configuration.Voter(ch.self.Node) {
-		return identity.Role(ch.engine.LearnerRole())
+		return identity.StoredRole(ch.engine.LearnerRole())
 	}
 	return identity.RoleAdmin
 }
@@ -92,7 +92,7 @@ func (ch *Checker) UserRole(a *Account) (identity.Role, error) {
 			return 0, errRevoked
 		}
 		if token.Role != 0 {
-			most = identity.Role(token.Role)
+			most = identity.StoredRole(token.Role)
 		}
 	}
 	user, known := users.Get(a.Name)
@@ -104,7 +104,7 @@ func (ch *Checker) UserRole(a *Account) (identity.Role, error) {
 	case a.Token == [32]byte{} && a.Issued < user.Since, user.Database != a.database: // the name belongs to another user now
 		return 0, errRevoked
 	}
-	return min(identity.Role(user.Role), most), nil
+	return min(identity.StoredRole(user.Role), most), nil
 }
 
 // The certificate of a node proves its identity, but no rights. The table of members determines the rights for each
@@ -120,7 +120,7 @@ func (ch *Checker) peerRole(id raft.ID) (identity.Role, error) {
 	if ch.replica.Status().Configuration.Voter(id) {
 		return identity.RoleAdmin, nil
 	}
-	return identity.Role(ch.engine.LearnerRole()), nil
+	return identity.StoredRole(ch.engine.LearnerRole()), nil
 }
 
 // Resolve sets the account's name to the user of its token, and binds it to the user's database. It returns the reason why the
@@ -154,5 +154,5 @@ func (ch *Checker) MayRead(a *Account) *fault.Error {
 		return &fault.Error{Class: sqlpb.Class_CLASS_SHUTTING_DOWN, Retry: sqlpb.Retry_RETRY_SAME,
 			Message: fmt.Sprintf("node %d is not a member of the cluster; connect to another node", a.Member)}
 	}
-	return fault.Denied("%s may not read", a.Name)
+	return fault.Denied("%s may not read: that needs the role read", a.Name)
 }

@@ -121,7 +121,7 @@ func (n *node) setUser(action commandpb.SetUser_Action, user *commandpb.User, to
 // add creates a user, and returns the account of a session with its certificate.
 func (n *node) add(name string, role identity.Role, database string) *Account {
 	n.t.Helper()
-	user := &commandpb.User{Name: name, Role: uint32(role), Database: database}
+	user := &commandpb.User{Name: name, Role: uint32(role.Stored()), Database: database}
 	a := &Account{Name: name, Issued: n.setUser(commandpb.SetUser_ACTION_CREATE, user, nil)}
 	noError(n.t, n.Resolve(a))
 	return a
@@ -155,6 +155,7 @@ func TestRoleFollowsUser(t *testing.T) {
 		want, ofLimit identity.Role
 		why           error
 	}{
+		{&commandpb.User{Role: model.RoleMonitor}, identity.RoleMonitor, identity.RoleMonitor, nil},
 		{&commandpb.User{Role: model.RoleAdmin}, admin, write, nil},
 		{&commandpb.User{Role: model.RoleAdmin, Disabled: true}, 0, 0, errDisabledUser},
 		{&commandpb.User{Role: model.RoleWrite, Expires: n.now.UnixNano() + 1}, write, write, nil},

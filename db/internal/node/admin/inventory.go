@@ -97,10 +97,13 @@ func (c *caller) restoreUser(ctx context.Context, term raft.Term, args []string)
 	return &session.Table{}, nil
 }
 
-// storedRole returns the number of a role that was checked, or 0 for none.
+// storedRole returns the number of a role that was checked. For a token without a role of its own, it returns 0.
 func storedRole(name string) uint32 {
+	if name == "" {
+		return 0
+	}
 	role, _ := identity.ParseRole(name)
-	return uint32(role)
+	return uint32(role.Stored())
 }
 
 func storedTime(t time.Time) int64 {

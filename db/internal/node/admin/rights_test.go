@@ -25,10 +25,12 @@ func documentedRoles(t *testing.T) map[string]identity.Role {
 	}
 	remark, call := regexp.MustCompile(`\(.*?\)`), regexp.MustCompile("`([a-z_]+)[^`]*`")
 	roles := make(map[string]identity.Role)
-	table := regexp.MustCompile(`(?m)^\| (read|admin)\b[^|]*\| (.*)`)
+	table := regexp.MustCompile(`(?m)^\| (monitor|read|admin)\b[^|]*\| (.*)`)
 	for _, row := range table.FindAllStringSubmatch(string(manual), -1) {
 		for _, found := range call.FindAllStringSubmatch(remark.ReplaceAllString(row[2], ""), -1) {
-			roles[found[1]] = map[string]identity.Role{"read": read, "admin": admin}[row[1]]
+			if roles[found[1]], err = identity.ParseRole(row[1]); err != nil {
+				t.Fatal(err)
+			}
 			if _, known := Verbs[found[1]]; !known {
 				t.Errorf("the manual has the verb %s, which does not exist", found[1])
 			}
@@ -49,7 +51,7 @@ func classOf(r rights, name string) sqlpb.Class {
 func TestVerbsOfClients(t *testing.T) {
 	roles := documentedRoles(t)
 	for name := range Verbs {
-		for _, role := range []identity.Role{0, read, write, admin} {
+		for _, role := range []identity.Role{0, identity.RoleMonitor, read, write, admin} {
 			var want sqlpb.Class
 			if needed, listed := roles[name]; !listed {
 				want = protocol

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -99,7 +100,7 @@ func (c *caller) mintToken(ctx context.Context, term raft.Term, minted *commandp
 	id, key := token.ID(), token.Key()
 	minted.Id, minted.Key = id[:], key[:]
 	failed := c.admin.stores.Change(ctx, term, &commandpb.Command{Body: &commandpb.Command_MintToken{MintToken: minted}})
-	return rows.Encode(control.IssuedToken{Token: token.String()}), failed
+	return rows.Encode(control.IssuedToken{Token: token.String()}), cmp.Or(failed, c.checkAdministrator())
 }
 
 // revokeToken revokes the token whose ID begins with prefix. The nodes that it has admitted remain members.
