@@ -58,6 +58,6 @@ func readArgument(text string) (string, error) {
 	if !isFile {
 		return text, nil
 	}
-	content, err := userfile.ReadFile(name)
+	content, err := userfile.ReadSecret(name)
 	return string(content), err
 }
