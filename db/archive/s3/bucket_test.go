@@ -160,3 +160,48 @@ func TestBrokenDownloadIsRepeated(t *testing.T) {
 		t.Errorf("the content is %q, %v", content, err)
 	}
 }
+
+// Without s3:GetBucketLocation, only the redirect names the region of a bucket.
+func TestRedirectToRegion(t *testing.T) {
+	s := newService(t, func(w http.ResponseWriter, r *http.Request) bool {
+		switch {
+		case r.URL.Query().Has("location"):
+			return refuse(w, http.StatusForbidden, "AccessDenied")
+		case !strings.Contains(r.Header.Get("Authorization"), "/eu-west-1/"):
+			w.Header().Set("X-Amz-Bucket-Region", "eu-west-1")
+			return refuse(w, http.StatusMovedPermanently, "PermanentRedirect")
+		}
+		return false
+	})
+	for _, region := range []string{"", "us-east-2"} {
+		setenv(t, "REGION="+region)
+		putErr := s.open(Options{}).Put(t.Context(), "a", []byte("content"))
+		content, getErr := s.open(Options{}).Get(t.Context(), "a")
+		listed, listErr := s.open(Options{}).List(t.Context(), "")
+		err := errors.Join(putErr, getErr, listErr, s.open(Options{}).Delete(t.Context(), "a"))
+		if err != nil || string(content) != "content" || len(listed) != 1 {
+			t.Errorf("with the region %q: %q, %v, %v", region, content, listed, err)
+		}
+	}
+}
+
+// A bucket with versioning returns pages without keys while it skips delete markers. Each of them is progress.
+func TestEmptyPages(t *testing.T) {
+	const stall, pages = 300 * time.Millisecond, 20
+	var sent atomic.Int32
+	s := newService(t, func(w http.ResponseWriter, r *http.Request) bool {
+		if !r.URL.Query().Has("list-type") {
+			return false
+		}
+		time.Sleep(2 * stall / pages)
+		n := sent.Add(1)
+		fmt.Fprintf(w, "<ListBucketResult><IsTruncated>%t</IsTruncated><NextContinuationToken>%d</NextContinuationToken>"+
+			"</ListBucketResult>", n < pages, n)
+		return true
+	})
+	b := s.open(Options{})
+	b.stallTimeout = stall
+	if listed, err := b.List(t.Context(), ""); err != nil || len(listed) != 0 || sent.Load() != pages {
+		t.Errorf("after %d pages: %v, %v", sent.Load(), listed, err)
+	}
+}
