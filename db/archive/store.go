@@ -73,8 +73,11 @@ const lostAndFound = "lost+found"
 func (d directory) path(name string) string { return filepath.Join(d.root, filepath.FromSlash(name)) }
 
 // checkMissing returns err, unless it says that path does not exist and the cause is a symbolic link without a target. Objects may
-// exist behind such a link, so the error for it does not wrap [fs.ErrNotExist].
+// exist behind such a link, so the error for it does not wrap [fs.ErrNotExist]. To a refusal it adds its usual cause.
 func checkMissing(path string, err error) error {
+	if errors.Is(err, fs.ErrPermission) {
+		return fmt.Errorf("%w (only their owner can use the files, so all nodes need the same numeric user id)", err)
+	}
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -101,7 +104,7 @@ func (d directory) Put(_ context.Context, name string, content []byte) error {
 		return err
 	}
 	dir := filepath.Dir(path)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := durable.MkdirAll(wal.OS(), dir); err != nil {
 		return err
 	}
 	temporary := filepath.Join(dir, partial+rand.Text()) // several nodes may store the same object
@@ -111,7 +114,7 @@ func (d directory) Put(_ context.Context, name string, content []byte) error {
 		}
 		return errors.Join(err, os.Remove(temporary))
 	}
-	for ; ; dir = filepath.Dir(dir) { // the directories may be new too
+	for ; ; dir = filepath.Dir(dir) { // another node may just have created the directories
 		if err := wal.OS().SyncDir(dir); err != nil || dir == d.root || dir == filepath.Dir(dir) {
 			return err
 		}
