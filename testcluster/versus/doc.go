@@ -21,6 +21,9 @@
 // With -cold GB, it measures the latencies of 500 random writes a second to one rsqld node and to one PostgreSQL
 // server, each started with none of its files in the page cache. -keep DIRECTORY keeps their databases for later runs.
 //
+// With -whole ROWS, it measures the import, the backup, the dump, the restore and the copy to a new node of one table,
+// on one rsqld node and on one PostgreSQL server.
+//
 // The command needs Linux. It connects only to servers that it has started, and removes them and their files at its end,
 // also after an error or Ctrl-C. It is a module of its own, so that users of rsqld do not download the driver of
 // PostgreSQL.
