@@ -13,7 +13,6 @@ import (
 	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
-	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -173,7 +172,7 @@ func checkRows(t *testing.T, dir string, node raft.ID, want string) {
 			must(t, err)
 			backup, err := e.Backup(t.Context(), func(engine.BackupState) {})
 			must(t, err)
-			rows[i] += fmt.Sprintf("%s: %s; ", d.Name, rowsIn(t, backup.Path()))
+			rows[i] += fmt.Sprintf("%s: %s; ", d.Name, rowsOfBackup(t, backup))
 			ends[i] += fmt.Sprintln(e.AppliedTerm(), e.Chain())
 			must(t, backup.Close())
 		}
@@ -184,8 +183,8 @@ func checkRows(t *testing.T, dir string, node raft.ID, want string) {
 	}
 }
 
-func rowsIn(t *testing.T, path string) string {
-	conn, err := sqlite.Open(path, sqlite.Options{})
+func rowsOfBackup(t *testing.T, backup *engine.Backup) string {
+	conn, err := backup.Open()
 	must(t, err)
 	defer func() { must(t, conn.Close()) }()
 	stmt, _, err := conn.Prepare("select group_concat(x, ' ') from t")

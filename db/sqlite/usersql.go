@@ -94,8 +94,8 @@ func (c *Conn) isEntangled() bool {
 
 // indexesExpression reports whether an index of a table has an expression in its key or after WHERE.
 func indexesExpression(t *lib.TTable) bool {
-	for p := t.FpIndex; p != 0; p = at[lib.TIndex](p).FpNext {
-		if index := at[lib.TIndex](p); index.FaColExpr != 0 || index.FpPartIdxWhere != 0 {
+	for index := range indexesOf(t) {
+		if index.FaColExpr != 0 || index.FpPartIdxWhere != 0 {
 			return true
 		}
 	}

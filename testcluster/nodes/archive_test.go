@@ -3,7 +3,7 @@ package nodes_test
 import (
 	"errors"
 	"fmt"
-	"os"
+	"io"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -62,7 +62,7 @@ func backupOf(t *testing.T, e *engine.Engine) []byte {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	content, err := os.ReadFile(b.Path())
+	content, err := io.ReadAll(io.NewSectionReader(b, 0, b.Bytes))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // TestBadDisk proves that one bad disk spoils neither the good copies nor the archive. Each seed spoils one copy of a
@@ -246,7 +245,7 @@ func (b *badDisk) restored(set *engine.Set, name string) (_ []string, err error)
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, backup.Close()) }()
-	conn, err := sqlite.Open(backup.Path(), sqlite.Options{ReadOnly: true})
+	conn, err := backup.Open()
 	if err != nil {
 		return nil, err
 	}

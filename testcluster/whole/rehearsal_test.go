@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -250,9 +249,7 @@ func (s *stage) restoredSize(at time.Time) int64 {
 	backup, err := e.Backup(s.Context(), func(engine.BackupState) {})
 	s.must(err)
 	defer func() { s.must(backup.Close()) }()
-	info, err := os.Stat(backup.Path())
-	s.must(err)
-	return info.Size()
+	return backup.Bytes
 }
 
 // Each of these ends a tenant's long write on all nodes, without an entry.

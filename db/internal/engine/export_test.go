@@ -1,15 +1,16 @@
 package engine
 
 import (
-	"bytes"
 	"errors"
-	"io"
-	"os"
-	"slices"
+	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/sqlite"
 )
 
-// An export has the bytes of a backup, which is cleaned in a file of its own, and does not change the database.
+// An export has all rows and correct indexes. It lacks a unique index that the rows violate, and does not change the
+// database.
 func TestExport(t *testing.T) {
 	t.Parallel()
 	l, e := openAt(t, 3)
@@ -18,18 +19,18 @@ func TestExport(t *testing.T) {
 		create index i on t("b"); create unique index u on t(a) where "b" is null; alter table t add b`)
 	x, err := e.Export(t.Context(), func(BackupState) {})
 	noError(t, err)
-	got, err := io.ReadAll(io.NewSectionReader(x, 0, x.Bytes+1))
-	warnings := x.Warnings
-	noError(t, errors.Join(err, x.Close()))
-
-	b, err := e.RepairedBackup(t.Context(), func(BackupState) {})
-	noError(t, err)
-	want, err := os.ReadFile(b.Path())
-	noError(t, errors.Join(err, b.Close()))
-	if !bytes.Equal(got, want) || bytes.Contains(got, []byte("_rsqld")) {
-		t.Errorf("the export of %d bytes differs from the backup of %d", len(got), len(want))
+	if len(x.Warnings) != 2 || !strings.Contains(x.Warnings[1], "run: CREATE UNIQUE INDEX u") {
+		t.Errorf("the warnings are %q", x.Warnings)
 	}
-	if len(warnings) != 2 || !slices.Equal(warnings, b.Warnings) {
-		t.Errorf("the warnings are %q, want %q", warnings, b.Warnings)
+	conn := plainConn(t, savedFile(t, x, x.Bytes+1))
+	const state = `select (select * from pragma_integrity_check) || (select count(*) from t) || group_concat(name)
+		from sqlite_schema`
+	got, err := model.QueryAll(conn, state, func(row *sqlite.Stmt) string { return row.ColumnText(0) })
+	noError(t, errors.Join(err, x.Close()))
+	if got[0] != "ok3t,i" {
+		t.Errorf("the check, the rows and the objects are %s", got)
+	}
+	if left, err := model.QueryInt(plainConn(t, e.file()), "select count(*) from sqlite_schema where name = 'u'"); left != 1 {
+		t.Errorf("the database has lost its index: %v", err)
 	}
 }

@@ -39,7 +39,7 @@ func TestSchemaLeavesOwnSQL(t *testing.T) {
 		t.Errorf("the verification is %+v, and the damage %v", v, e.Damage())
 	}
 	b, conn := backupOf(t, e)
-	if _, err := restorefile.PrepareRestore(t.Context(), b.Path(), filepath.Join(t.TempDir(), "prepared")); err != nil {
+	if _, err := restorefile.PrepareRestore(t.Context(), savedFile(t, b, b.Bytes), filepath.Join(t.TempDir(), "prepared")); err != nil {
 		t.Error(err)
 	}
 	var script strings.Builder

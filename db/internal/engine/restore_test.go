@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/command/commandpb"
-	"github.com/rsqld/rsqld/db/internal/durable"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/restorefile"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -74,10 +73,8 @@ func backupFile(t testing.TB, e *Engine) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(t.TempDir(), "backup")
-	if err := errors.Join(durable.Create(backup.Path(), path), backup.Close()); err != nil {
-		t.Fatal(err)
-	}
+	path := savedFile(t, backup, backup.Bytes)
+	noError(t, backup.Close())
 	return path
 }
 

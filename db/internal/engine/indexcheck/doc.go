@@ -11,6 +11,8 @@
 //
 // The rows of a table without rowid must also be in the order of its primary key.
 //
+// [DropStaleSamples] compares the samples of ANALYZE with the rows, so that a backup has no deleted value there.
+//
 // # What it does not do
 //
 // It never decides that a file is damaged. [Unproven] returns the tables for which it cannot show the above, and the

@@ -102,7 +102,7 @@ func (t *table) loadIndexes(conn *sqlite.Conn) (err error) {
 				return errUnproven
 			}
 			x.root = found[0].root
-			terms, x.condition = splitIndex(found[0].sql)
+			terms, x.condition = sqltext.IndexTerms(found[0].sql)
 		}
 		if err := x.loadFields(conn, columns, terms); err != nil {
 			return err
@@ -169,42 +169,6 @@ func (t *table) entriesQuery() string {
 		}
 	}
 	return "SELECT " + strings.Join(results, ", ") + " FROM main." + sqltext.QuoteName(t.name) + " " + source
-}
-
-// splitIndex returns the expressions of a CREATE INDEX without ASC and DESC, and its condition.
-func splitIndex(create string) (terms []string, condition string) {
-	var tokens []sqltext.Token // of the current expression
-	text := func() string {
-		if len(tokens) == 0 {
-			return ""
-		}
-		last := tokens[len(tokens)-1]
-		return create[tokens[0].Pos : last.Pos+len(last.Text)]
-	}
-	depth, isCondition := 0, false
-	s := sqltext.NewScanner(create)
-	for t := s.Next(); t.Kind != sqltext.End && t.Text != ";"; t = s.Next() {
-		switch {
-		case isCondition:
-			tokens = append(tokens, t)
-		case depth == 1 && (t.Text == "," || t.Text == ")"):
-			if n := len(tokens); n > 1 && tokens[n-1].Is("asc", "desc") {
-				tokens = tokens[:n-1]
-			}
-			terms, tokens = append(terms, text()), nil
-		case depth > 0:
-			tokens = append(tokens, t)
-		default:
-			isCondition = t.Is("where")
-		}
-		switch t.Text {
-		case "(":
-			depth++
-		case ")":
-			depth--
-		}
-	}
-	return terms, text()
 }
 
 // timeFunctions accept arguments such as 'now' and 'localtime' in a query, but fail for them in an index.

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/pages"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -124,16 +125,12 @@ func (f *file) payload(cell []byte) ([]byte, error) {
 		return nil, errUnproven
 	}
 	cell = cell[n:]
-	most, least := (f.usable-12)*64/255-23, (f.usable-12)*32/255-23
-	if size <= most {
+	local := pages.LocalBytes(f.usable, size, false)
+	if local == size {
 		if size > len(cell) {
 			return nil, errUnproven
 		}
 		return cell[:size], nil
-	}
-	local := least + (size-least)%(f.usable-pageNumberSize)
-	if local > most {
-		local = least
 	}
 	if local+pageNumberSize > len(cell) {
 		return nil, errUnproven

@@ -1,0 +1,99 @@
+package engine
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/sqlite"
+)
+
+// marks finds the values of TestNoDeletedValues. A value repeats its mark, so that each part of it has one.
+var marks = regexp.MustCompile(`<\d{6}>`)
+
+// No form of a backup contains a value that was deleted or replaced, and each has exactly the rows of the database.
+func TestNoDeletedValues(t *testing.T) {
+	t.Parallel()
+	random, values := rand.New(rand.NewPCG(*workloadSeed, 0)), 0
+	value := func() string {
+		values++
+		repetitions := []int{1, 1, 3, 20, 130, 500, 510, 1500}[random.IntN(8)]
+		return fmt.Sprintf("'%s%s'", strings.Repeat(fmt.Sprintf("<%06d>", values), repetitions), "..."[:random.IntN(4)])
+	}
+	l, e := openAt(t, model.NewestVersion)
+	l.must(e, `create table plain(k integer primary key, a, b); create index by_a on plain(a collate nocase);
+		create index by_part on plain(substr(b, 1, 8)) where k % 2;
+		create table keyed(k, a, b, primary key(a, k)) without rowid; create index by_b on keyed(b desc)`)
+	for round := range 8 {
+		var script []string
+		for range 60 {
+			table, key := []string{"plain", "keyed"}[random.IntN(2)], random.IntN(150)
+			script = append(script, []string{
+				fmt.Sprintf("replace into %s values(%d, %s, %s)", table, key, value(), value()),
+				fmt.Sprintf("replace into %s values(%d, %s, %s)", table, key+1, value(), value()),
+				fmt.Sprintf("update %s set b = %s where k = %d", table, value(), key),
+				fmt.Sprintf("delete from %s where k between %d and %[2]d + %d", table, key, random.IntN(4)),
+			}[random.IntN(4)])
+		}
+		l.must(e, strings.Join(script, ";"))
+		if round == 5 {
+			l.must(e, "analyze")
+		}
+	}
+	l.must(e, "delete from plain where k % 3 = 0; delete from keyed where k % 3 = 0")
+	const rows = "select k, a, b from plain union all select k, a, b from keyed"
+	rowsIn := func(conn *sqlite.Conn) []string {
+		list, err := model.QueryAll(conn, rows, func(row *sqlite.Stmt) string { return string(model.AppendRow(nil, row, 3)) })
+		noError(t, err)
+		return list
+	}
+	source := plainConn(t, e.file())
+	want := rowsIn(source)
+	present := make(map[string]bool)
+	for _, mark := range marks.FindAllString(strings.Join(want, ""), -1) {
+		present[mark] = true
+	}
+	remains := func(path string) (count int) {
+		content, err := os.ReadFile(path)
+		noError(t, err)
+		for _, mark := range slices.CompactFunc(marks.FindAll(content, -1), bytes.Equal) {
+			if !present[string(mark)] {
+				count++
+			}
+		}
+		return count
+	}
+	if remains(snapshotOf(t, e).Path()) == 0 {
+		t.Fatalf("seed %d: the database has no deleted values, so this test shows nothing", *workloadSeed)
+	}
+
+	draft, err := e.Backup(t.Context(), func(BackupState) {})
+	noError(t, err)
+	copied, err := copiedBackup(t, e)
+	noError(t, err)
+	export, err := e.Export(t.Context(), func(BackupState) {})
+	noError(t, err)
+	for form, path := range map[string]string{
+		"backup": savedFile(t, draft, draft.Bytes), "copy": savedFile(t, copied, copied.Bytes),
+		"export": savedFile(t, export, export.Bytes),
+	} {
+		conn := plainConn(t, path)
+		samples, err := model.QueryInt(conn, "select count(distinct idx) from sqlite_stat4 where tbl in ('plain', 'keyed')")
+		noError(t, err)
+		if count := remains(path); count > 0 || samples != 4 || !slices.Equal(rowsIn(conn), want) {
+			t.Errorf("seed %d: the %s has %d deleted values and samples of %d indexes, or other rows",
+				*workloadSeed, form, count, samples)
+		}
+		if got := pragmaOf(t, conn, "integrity_check"); got != "ok" {
+			t.Errorf("seed %d: the %s is damaged: %s", *workloadSeed, form, got)
+		}
+	}
+	noError(t, errors.Join(draft.Close(), copied.Close(), export.Close()))
+}
