@@ -99,22 +99,20 @@ func TestLoadAtLimit(t *testing.T) {
 	s.expect("GET", "/v1/databases", with(admin, ""), http.StatusOK, `"max_bytes":2097152,"name":"default"`)
 }
 
-func TestBackupNamesWhatItOmits(t *testing.T) {
+// A backup or a restore that may be meant for the whole cluster is refused.
+func TestBackupNeedsItsDatabase(t *testing.T) {
 	s := serve(t, db.Config{}, httpapi.Options{})
 	admin := s.control("user", "add", "operator", "role=admin")
-	omits := func(want string, pairs ...string) {
-		t.Helper()
-		answer, _ := s.send("GET", "/db/backup?fmt=sql", with(admin, "", pairs...))
-		if got := answer.Header.Get("X-Rsqld-Omitted-Databases"); answer.StatusCode != http.StatusOK || !strings.HasSuffix(got, want) || want == "" && got != "" {
-			t.Errorf("%s omits %q, want %q", answer.Status, got, want)
-		}
-	}
-	omits("")
-	for i := range 22 {
-		s.control("database", "create", fmt.Sprintf("d%02d", i))
-	}
-	omits("d18, d19, and 2 more")
-	omits("", "x-namespace", "default")
+	s.write(admin, "default", "create table t(a)")
+	_, file := s.send("GET", "/db/backup", bearer(admin))
+	s.expect("POST", "/db/load", with(admin, file), http.StatusOK, `"results":[]`)
+	s.control("database", "create", "shop")
+	const refusal = "the cluster has 2 databases"
+	s.expect("GET", "/db/backup", bearer(admin), http.StatusBadRequest, refusal)
+	s.expect("GET", "/db/backup?fmt=sql", bearer(admin), http.StatusBadRequest, refusal)
+	s.expect("POST", "/db/load", with(admin, file), http.StatusBadRequest, refusal)
+	s.expect("GET", "/db/backup?fmt=sql", with(admin, "", "x-namespace", "default"), http.StatusOK, "CREATE TABLE")
+	s.expect("POST", "/db/load", with(admin, file, "x-namespace", "default"), http.StatusOK, `"results":[]`)
 }
 
 func TestNamespaces(t *testing.T) {

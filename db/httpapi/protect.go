@@ -93,7 +93,7 @@ func (a *API) allowOrigin(w http.ResponseWriter, r *http.Request) (answered bool
 		return false
 	}
 	header.Set("Access-Control-Allow-Origin", a.options.Origin)
-	header.Set("Access-Control-Expose-Headers", "X-Rsqld-Index, X-Rsqld-Omitted-Databases")
+	header.Set("Access-Control-Expose-Headers", "X-Rsqld-Index")
 	if r.Method != http.MethodOptions || r.Header.Get("Access-Control-Request-Method") == "" {
 		return false
 	}

@@ -226,18 +226,36 @@ func testUse(o operator) {
 
 func testExport(o operator) {
 	file := filepath.Join(o.TempDir(), "b.sqlite")
-	const note = "covers only the database default, not blog, shop; --database NAME selects another one\n"
-	for flag, name := range map[string]string{"": "default", " --database default": "default", " --database shop": "shop"} {
-		dump, dumped := o.must("dump" + flag)
-		_, backedUp := o.must("backup --force " + file + flag)
-		if strings.Contains(dumped, note) != (flag == "") || strings.Contains(backedUp, note) != (flag == "") {
-			o.Errorf("with %q, dump says %q and backup %q", flag, dumped, backedUp)
-		}
+	for _, name := range []string{"default", "shop"} {
+		dump, _ := o.must("dump --database " + name)
+		o.must("backup --force " + file + " --database " + name)
 		mustContain(o.T, dump, "'"+name+"');")
 		if got := nameInFile(o.T, file); got != name {
 			o.Errorf("the backup of %s contains %s", name, got)
 		}
 	}
+	// Without a selection nothing is replaced, and a backup fails after it has saved the database default.
+	for _, command := range []string{"restore --yes " + file, "dump", "backup --force " + file} {
+		mustContain(o.T, o.command(command).output(o.T, 1), "covers only the database default, not blog, shop: select one")
+	}
+	if got := nameInFile(o.T, file); got != "default" {
+		o.Errorf("the backup without a selection contains %s", got)
+	}
+
+	// An empty database replaces only the file of an empty one.
+	o.must("database create empty")
+	for _, verb := range []string{"backup", "dump"} {
+		file := filepath.Join(o.TempDir(), "nightly")
+		nightly := verb + " --force " + file + " --database "
+		o.must(nightly + "empty")
+		o.must(nightly + "empty")
+		o.must(nightly + "shop")
+		mustContain(o.T, o.command(nightly+"empty").output(o.T, 1), "has no tables, so "+file+" is kept")
+		if content, err := os.ReadFile(file); err != nil || !strings.Contains(string(content), "shop") {
+			o.Errorf("the %s of an empty database has replaced the file: %v", verb, err)
+		}
+	}
+	o.must("database drop empty --yes")
 }
 
 // nameInFile returns the first value of the table t in a plain SQLite file.

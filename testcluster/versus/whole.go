@@ -169,7 +169,9 @@ func postgresMover(h *host, o options, dir, source string) (m mover, err error) 
 		return m, err
 	}
 	command := func(program string, args ...string) func() error {
-		return func() error { return p.run(program, append([]string{"-h", ip, "-p", port, "-U", "postgres"}, args...)...) }
+		return func() error {
+			return p.run(program, append([]string{"-h", ip, "-p", port, "-U", "postgres"}, args...)...)
+		}
 	}
 	psql := func(args ...string) func() error {
 		return command("psql", append([]string{"-Xq", "-v", "ON_ERROR_STOP=1"}, args...)...)

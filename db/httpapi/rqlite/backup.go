@@ -14,9 +14,6 @@ import (
 // maxTables is the number of patterns that the command dump takes.
 const maxTables = 64
 
-// maxOmitted is the number of names in the header of a backup. Proxies limit a header to as little as 4 KiB.
-const maxOmitted = 20
-
 // backup sends the database as of one log index: as a SQLite file, or as SQL text.
 func (c *call) backup() error {
 	d := &download{call: c, media: "application/octet-stream", isCompressed: c.values.Has("compress")}
@@ -43,7 +40,7 @@ func (c *call) backup() error {
 		}
 		patterns = append(patterns, escape.Replace(table))
 	}
-	if err := c.nameOmitted(); err != nil {
+	if err := c.checkSelected(); err != nil {
 		return err
 	}
 	if isDump {
@@ -69,26 +66,19 @@ func lacksTable(err error) bool {
 	return is && failed.Class == driver.ClassSQL && failed.Code == sqliteError
 }
 
-// nameOmitted tells a client that has selected no database which ones its backup does not contain.
-func (c *call) nameOmitted() error {
-	if c.request.Header.Get("X-Namespace") != "" || c.conn.Database() != driver.DefaultDatabase {
+// checkSelected refuses a backup or a restore that selects none of several databases. Its client may expect that it
+// covers the whole cluster.
+func (c *call) checkSelected() error {
+	if selected, _ := c.Selection(c.request); selected || c.conn.Database() != driver.DefaultDatabase {
 		return nil
 	}
 	databases, err := c.admin().Databases(c.ctx)
 	if err != nil {
 		return fmt.Errorf("listing the databases: %w", err)
 	}
-	var names []string
-	for _, d := range databases {
-		if d.Name != driver.DefaultDatabase {
-			names = append(names, d.Name)
-		}
-	}
-	if more := len(names) - maxOmitted; more > 0 {
-		names = append(names[:maxOmitted], fmt.Sprintf("and %d more", more))
-	}
-	if len(names) > 0 {
-		c.Header().Set("X-Rsqld-Omitted-Databases", strings.Join(names, ", "))
+	if len(databases) > 1 {
+		return badRequest(fmt.Errorf("the cluster has %d databases, and this request covers one: select it with a header "+
+			"such as X-Namespace: default", len(databases)))
 	}
 	return nil
 }

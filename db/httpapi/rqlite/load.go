@@ -83,6 +83,9 @@ func (c *call) restore(body io.Reader) error {
 	if _, err := c.admin().Visit(c.ctx, "upload", []string{strings.Repeat("0", 2*sha256.Size), "1"}, nil); err != nil {
 		return err
 	}
+	if err := c.checkSelected(); err != nil {
+		return err
+	}
 	dir, err := os.MkdirTemp(c.TempDir, "rsqld-load-")
 	if err != nil {
 		return err

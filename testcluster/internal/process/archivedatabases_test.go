@@ -76,7 +76,7 @@ func TestArchiveReturnsDroppedDatabase(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.run(0, []string{"archive", "list", store}, "dropped; its last state is at --index")
-	o.run(0, restore("-o", filepath.Join(dir, "default.sqlite")), "only the database default, without b;")
+	o.run(2, restore("-o", filepath.Join(dir, "default.sqlite")), "the archive has the databases default, b")
 	o.run(1, restore("--database", "defautl", "-o", file), "only default, b; did you mean default?")
 	last := suggested(o.run(1, restore("--database", "a", "-o", file), "there is no database a", "was dropped by entry"))[0]
 	last[len(last)-1] = file
@@ -117,8 +117,10 @@ func TestArchiveReturnsDroppedDatabase(t *testing.T) {
 	holds(fresh, "b", "b1")
 	holds(fresh, "default", "default1")
 
-	if out := o.at(p, restore("--database", "a", "--index", index, "--yes")...); !strings.Contains(out, "the name a belongs to another database now") {
-		t.Errorf("a restore into a reused name says:\n%s", out)
-	}
+	inPlace := restore("--index", index, "--yes", "--addr", p.Address, "--cred", AdminOf(p))
+	o.run(2, inPlace, "select one with --database NAME")
+	o.run(2, append(inPlace, "--database", "a"), "the name a belongs to another database now", "--same-owner")
+	holds(p, "a", "a1 a2")
+	o.run(0, append(inPlace, "--database", "a", "--same-owner"))
 	holds(p, "a", "a1")
 }
