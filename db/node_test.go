@@ -59,8 +59,8 @@ func TestOpenErrorsReleaseEverything(t *testing.T) {
 		{"log", func(t *testing.T, dir string) { copyDir(t, dir, founded); remove(t, dir, "wal") }, nil, "log"},
 		{"newer", func(t *testing.T, dir string) {
 			copyDir(t, dir, founded)
-			write(t, filepath.Join(dir, "node.json"), `{"format": 3}`)
-		}, nil, "has format 3, but this rsqld supports formats up to 2"},
+			write(t, filepath.Join(dir, "node.json"), `{"format": 4}`)
+		}, nil, "has format 4, but this rsqld supports formats up to 3"},
 		{"damaged", func(t *testing.T, dir string) {
 			copyDir(t, dir, founded)
 			write(t, filepath.Join(dir, "node.json"), `{}`)

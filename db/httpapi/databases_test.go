@@ -65,7 +65,9 @@ func TestSelection(t *testing.T) {
 			t.Helper()
 			s.expect(r[0], r[1], with(token, r[2], pairs...), status, part)
 		}
-		expect(admin, http.StatusOK, "row of default")
+		if r[1] != "/db/backup" && r[1] != "/db/backup?fmt=sql" { // see TestBackupNeedsItsDatabase
+			expect(admin, http.StatusOK, "row of default")
+		}
 		expect(admin, http.StatusOK, "row of blog", "x-namespace", "blog")
 		expect(admin, http.StatusOK, "row of blog", "x-namespace-bin", "YmxvZw")
 		expect(bound, http.StatusOK, "row of shop")

@@ -281,7 +281,7 @@ func testRestoreDatabase(o operator) {
 	o.must("backup --database shop " + file)
 	o.fails("restore --yes --database copy "+file, 2, "`rsqld database create copy`")
 	o.withDatabases("copy")
-	mustContain(o.T, o.answering("restore "+file, strings.NewReader("n\n")).output(o.T, 1), "not blog, copy, shop", "replace database default of the cluster at ")
+	mustContain(o.T, o.answering("restore --database default "+file, strings.NewReader("n\n")).output(o.T, 1), "replace database default of the cluster at ")
 	mustContain(o.T, o.answering("restore --database copy "+file, strings.NewReader("y\n")).output(o.T, 0), "database copy of cluster", "replace database copy of the cluster at ")
 	o.prints("sql"+readName+` -c ".use copy"`+readName, "default\nshop\n")
 }

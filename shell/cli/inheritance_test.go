@@ -12,7 +12,7 @@ func TestInheritedDatabase(t *testing.T) {
 	o.withDatabases("default", "shop")
 	token, _ := o.must("user add ann --role admin --database shop")
 	address, file := o.cluster.Address(1), filepath.Join(dir, "default.sqlite")
-	o.must("backup " + file)
+	o.must("backup --database default " + file)
 	rows := writeFile(t, dir, "rows.csv", "x\nnew\n")
 	dump := writeFile(t, dir, "d.sql", "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE n(a);\nCOMMIT;\n")
 	host, dsn := " --addr "+address, " rsqld://"+address

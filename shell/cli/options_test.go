@@ -48,7 +48,7 @@ const (
 )
 
 var copyUses = []optionUse{
-	{steps("rsqld dump"), copyOf()},
+	{steps("rsqld dump --database default"), copyOf()},
 	{steps("rsqld dump --local --database shop-eu"), copyAfter(secondSQL)},
 	{steps("rsqld dump $DSN/shop-eu --table customers"), copyAfter(secondSQL, "Customers")},
 	{steps("rsqld dump --table order%"), copyOf("order", "order_items", "order items")},
@@ -57,26 +57,26 @@ var copyUses = []optionUse{
 	{steps(`rsqld dump --table ORDER --table "Open Orders"`), copyOf("order", "Open Orders")},
 	{steps("rsqld dump --table help%"), copyOf("help_pages")},
 	{steps("rsqld dump --table name_search --table Customers"), copyOf("name_search", "Customers")},
-	{steps("write f old", "rsqld dump --force f", "read f"), copyOf()},
+	{steps("write f old", "rsqld dump --database default --force f", "read f"), copyOf()},
 	{steps(`.dump order "Café Menü"`), copyOf("order", "Café Menü")},
 	{steps(`.dump order\_items`), copyOf("order_items")},
 	{steps("write f old", ".dump --to f --force 'order items'", "read f"), copyOf("order items")},
-	{steps(".once f\n.dump\n"+menu, "read f"), copyOf()},
+	{steps(".use default\n.once f\n.dump\n"+menu, "read f"), copyOf()},
 
-	{steps("rsqld backup -"), copyOf()},
+	{steps("rsqld backup --database default -"), copyOf()},
 	{steps("rsqld backup --quick --local --database shop-eu -"), copyAfter(secondSQL)},
-	{steps("write f old", "rsqld backup --force f", "read f"), copyOf()},
+	{steps("write f old", "rsqld backup --database default --force f", "read f"), copyOf()},
 	{steps("write f old", ".use shop-eu\n.backup --force --quick f", "read f"), copyAfter(secondSQL)},
-	{steps("rsqld backup f", "rsqld restore f --yes --database scratch", saveScratch), copyOf()},
-	{steps("rsqld dump f", ".use scratch\n.restore --yes f", saveScratch), copyOf()},
-	{steps("rsqld dump f", "rsqld sql --database scratch -f f", saveScratch), copyOf()},
+	{steps("rsqld backup --database default f", "rsqld restore f --yes --database scratch", saveScratch), copyOf()},
+	{steps("rsqld dump --database default f", ".use scratch\n.restore --yes f", saveScratch), copyOf()},
+	{steps("rsqld dump --database default f", "rsqld sql --database scratch -f f", saveScratch), copyOf()},
 	{steps(".dump --to f order% Open%\n.use scratch\n.read f", saveScratch),
 		copyOf("order", "order_items", "order items", "Open Orders")},
 	{steps(fillScratch, "rsqld backup --all --quick d", dropScratch,
 		"rsqld restore --all d --yes --match scr*", saveScratch), copyOf()},
 	{steps(dropScratch, "rsqld database create scratch --from shop-eu", saveScratch), copyAfter(secondSQL)},
 
-	{steps(fromArchive+"-o f", "read f"), copyOf()},
+	{steps(fromArchive+"--database default -o f", "read f"), copyOf()},
 	{steps(fromArchive+"-o f --database shop-eu --epoch 0 --work w", "read f"), copyAfter(secondSQL)},
 	{steps(fromArchive+"-o f --database shop-eu --index $EQUAL", "read f"), copyOf()},
 	{steps(fromArchive+"-o f --database shop-eu --time $TIME", "read f"), copyOf()},
@@ -210,9 +210,9 @@ func pipeline(header, members string) string {
 }
 
 var httpUses = []optionUse{
-	{steps("GET /db/backup?fmt=binary&quick&vacuum"), copyOf()},
+	{steps("GET /db/backup?fmt=binary&quick&vacuum X-Namespace:default"), copyOf()},
 	{steps("GET /db/backup?fmt=delete&noleader&compress X-Namespace:shop-eu"), gzipped(copyAfter(secondSQL))},
-	{steps("GET /db/backup?fmt=SQL&compress"), gzipped(copyOf())},
+	{steps("GET /db/backup?fmt=SQL&compress X-Namespace:default"), gzipped(copyOf())},
 	{steps("GET /db/backup?fmt=sql&tables=order_items,+Café+Menü&tables=HELP_PAGES"),
 		copyOf("order_items", "Café Menü", "help_pages")},
 	{steps("POST /db/load"+inScratch+ordinarySQL, saveScratch), copyOf()},

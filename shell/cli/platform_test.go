@@ -75,8 +75,9 @@ func TestArchiveOfOtherPlatform(t *testing.T) {
 			}
 			beforeLast := fmt.Sprint("--index ", histories[0].Ranges()[0].Last-1)
 			for line, refusal := range map[string]string{
-				`archive verify "` + store + `"`: test.refusal, restore(""): test.refusal, restore(beforeLast): test.refusal,
-				restore("--database other"): "", restore("--allow-suspect"): "",
+				`archive verify "` + store + `"`: test.refusal, restore("--database default"): test.refusal,
+				restore("--database default " + beforeLast): test.refusal,
+				restore("--database other"):                 "", restore("--database default --allow-suspect"): "",
 			} {
 				w := withNodes(line)
 				if code := w.run(); (code == 0) != (refusal == "") || !strings.Contains(w.err.String(), refusal) {

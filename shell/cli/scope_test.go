@@ -33,7 +33,7 @@ var laterFlags = map[string]string{
 	"sql": "format csv keep-going", "backup": "force",
 	"archive list":    "epoch",
 	"archive verify":  "epoch accept-gaps-before work",
-	"archive restore": "time index epoch output data work into allow-suspect database",
+	"archive restore": "time index epoch output data work into allow-suspect same-owner database",
 }
 
 // TestEachOptionCounts gives each flag to each action of each client command. It must change the requests or the output,

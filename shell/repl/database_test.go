@@ -67,7 +67,7 @@ func TestDatabasesAtPrompt(t *testing.T) {
 	}
 
 	enter("create table zebra(x);\ncreate database shop;\n.database create shed --max-size=1GB\nshow databases;\n.dump",
-		"default|0|", "shed|", "|1073741824|", "shop|", "not shed, shop; .use NAME selects")
+		"default|0|", "shed|", "|1073741824|", "shop|", "not shed, shop: select one with .use NAME")
 	completes("select * from z", "zebra")
 	completes(".use sh", "shed", "shop")
 	completes(".database d", "drop")

@@ -92,11 +92,11 @@ func TestEmbeddedWithoutQuorum(t *testing.T) {
 			c.Errorf("at the default level: %v", err)
 		}
 
-		// An outage after the start delays no read, not even the first one.
+		// An outage after the start delays no read at level session, not even the first one.
 		c.Node(1).Start()
 		time.Sleep(10 * time.Second)
 		c.Node(1).Stop()
-		if got, err := embedded(c.Context(), n, count); got != 2 || err != nil {
+		if got, err := embedded(driver.WithLevel(c.Context(), driver.LevelSession), n, count); got != 2 || err != nil {
 			c.Errorf("during a later outage: %d, %v", got, err)
 		}
 	})

@@ -76,8 +76,8 @@ func (c *Client) refusedAsBusy(when string) {
 	}
 }
 
-// While the nodes execute a long entry, its client waits and sees progress, they are ready and answer reads, and other
-// writers fail with busy and change nothing.
+// While the nodes execute a long entry, its client waits and sees progress, they are ready and answer reads at
+// level session, and other writers fail with busy and change nothing.
 func TestLongEntry(t *testing.T) {
 	heavy := []driver.Request{{SQL: longWrite, Heavy: true}}
 	transaction := []driver.Request{{SQL: "begin"}, {SQL: longWrite}, {SQL: "commit"}}
@@ -99,7 +99,7 @@ func TestLongEntry(t *testing.T) {
 				}
 				client := c.ClientWith(driver.Config{Timeout: test.timeout}, at.number)
 				writers := []*Client{c.ClientWith(driver.Config{Timeout: time.Second}, c.Leader().number), c.Client(c.Follower().number)}
-				reader := c.Client(c.Follower().number)
+				reader := c.ClientWith(driver.Config{Level: driver.LevelSession}, c.Follower().number)
 				slow.set(25*time.Second, 1, 2, 3)
 				begun := time.Now()
 				done, stages := client.background(test.requests...)

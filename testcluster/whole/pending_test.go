@@ -357,6 +357,9 @@ func TestPendingRowsStayHidden(t *testing.T) {
 			committed := p.client.conn.Index()
 			local, snapshot, next, ahead, follower := c.Client(p.leader.number), c.Client(p.leader.number), c.Client(p.leader.number),
 				c.Client(p.leader.number), c.Client(p.leader.number)
+			for _, client := range []*Client{local, snapshot, reader, ahead} { // the leader is cut off from its quorum
+				c.must(client.conn.SetLevel(driver.LevelSession))
+			}
 			p.begin()
 			c.must(next.Exec(pipelined))
 			results, err := next.execute(c.Context(), driver.Request{SQL: copyCount})

@@ -31,16 +31,18 @@ func TestReadersLeaveMinority(t *testing.T) {
 		c.expectVersion("a new session", c.Client(1, 2, 3), 2)
 		c.must(snapshot.conn.BeginTransaction(c.Context(), driver.TxOptions{ReadOnly: true}))
 		c.expectVersion("a read-only transaction", snapshot, 2)
-		c.expectVersion("a session with discover=false", c.ClientWith(driver.Config{NoDiscovery: true}, 1), 1)
+		staying := driver.Config{NoDiscovery: true, Level: driver.LevelSession}
+		c.expectVersion("a session with discover=false", c.ClientWith(staying, 1), 1)
 		c.expectVersion("a local reader of one node", c.ClientWith(driver.Config{Level: driver.LevelLocal}, 1), 1)
 	})
 }
 
-// Without a ready node, reads continue unless they have a max_staleness. They leave when the others are back.
+// Without a ready node, reads at level session continue unless they have a max_staleness. They leave when the others are back.
 func TestReadersWithoutReadyNode(t *testing.T) {
 	t.Parallel()
 	Start(t, Options{Nodes: 3}, func(c *Cluster) {
-		reader, bounded := c.Client(1, 2, 3), c.ClientWith(driver.Config{MaxStaleness: time.Second}, 1)
+		reader := c.ClientWith(driver.Config{Level: driver.LevelSession}, 1, 2, 3)
+		bounded := c.ClientWith(driver.Config{MaxStaleness: time.Second}, 1)
 		c.must(reader.Exec("CREATE TABLE version AS SELECT 1 AS n"))
 		time.Sleep(time.Second) // all nodes apply it
 		c.Network.Cut(Apart(1), 0)

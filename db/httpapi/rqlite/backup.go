@@ -40,8 +40,10 @@ func (c *call) backup() error {
 		}
 		patterns = append(patterns, escape.Replace(table))
 	}
-	if err := c.checkSelected(); err != nil {
-		return err
+	if len(tables) == 0 { // otherwise the dump fails in a database that lacks them
+		if err := c.checkSelected(); err != nil {
+			return err
+		}
 	}
 	if isDump {
 		return d.send(func(w io.Writer) (uint64, error) {
