@@ -98,7 +98,7 @@ func TestRequests(t *testing.T) {
 			{"POST", "/db/query?retries=x", `["SELECT 1"]`, 400, "retries is not a valid integer"},
 			{"GET", "/db/backup?fmt=tar", "", 400, `fmt "tar" is unknown`},
 			{"GET", "/db/backup?tables=a", "", 400, "tables requires fmt=sql"},
-			{"GET", "/db/backup?fmt=sql&tables=" + strings.Repeat("a,", 64), "", 400, `no table or view matches "a"`},
+			{"GET", "/db/backup?fmt=sql&tables=" + strings.Repeat("absent,", 64), "", 400, `no table or view matches "absent"`},
 			{"GET", "/db/backup?fmt=sql&tables=" + strings.Repeat("a,", 65), "", 400, "tables has 65 names and may have 64"},
 			{"GET", "/db/backup?fmt=sql&tables=%ff", "", 400, `the name "\xff" in tables is not valid UTF-8`},
 			{"POST", "/db/load", "", 400, "no statements"},

@@ -42,7 +42,8 @@ export const openSession = (name, saved) =>
  */
 export async function query({ sql, args }, { database: { name, id } = { name: database() }, ...options } = {}) {
   const session = openSession(name, { databaseId: id });
-  const result = await session.execute(sql, { readOnly: true, level: byId("level").value, ...options, args });
+  const { value: level } = /** @type {HTMLSelectElement} */ (byId("level"));
+  const result = await session.execute(sql, { readOnly: true, level, ...options, args });
   if (result.error) throw new Failed(result.error);
   return { ...result, database: { name, id: session.databaseId } };
 }
