@@ -19,6 +19,8 @@ var (
 	choices   = regexp.MustCompile(`: ((?:[\w-]+, )+[\w-]+)`)
 	// samples contains a value for each kind of flag that does not accept a number.
 	samples = map[string]string{"DURATION": "90s", "duration": "90s", "SIZE": "256MB", "off": "off"}
+	// consents are the flags that permit a loss. No variable sets them, for which the changelog has a step.
+	consents = []string{"--yes", "--force", "--skip", "--accept-loss"}
 )
 
 // option is a flag as the help of a command describes it.
@@ -77,8 +79,9 @@ func TestCommandLine(t *testing.T) {
 					}
 				}
 				if variable := o.variable(); refusesVariable(old.rsqld, command, variable) {
-					if variables++; !refusesVariable(current.rsqld, command, variable) {
-						t.Errorf("rsqld %s ignores %s", command, variable)
+					variables++
+					if reads := refusesVariable(current.rsqld, command, variable); reads == slices.Contains(consents, o.name) {
+						t.Errorf("rsqld %s reads %s: %t", command, variable, reads)
 					}
 				}
 			}

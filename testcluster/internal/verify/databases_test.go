@@ -136,6 +136,6 @@ func (s *stores) checkArchivedDatabases(t *testing.T, current programs, want map
 	n.in(shop).checkLimit(t, firstLimit)
 
 	n.Run(t, "database", "create", "gone")
-	n.in("gone").Run(t, stored.after("archive", "--index", s.beforeDrop, "--yes", "restore")...)
+	n.in("gone").Run(t, stored.after("archive", "--index", s.beforeDrop, "--yes", "--same-owner", "restore")...)
 	sameLines(t, "rows of the dropped database", s.rows(t, n.in("gone")), s.dropped)
 }

@@ -158,7 +158,13 @@ func (s *stores) checkFiles(t *testing.T, current programs, want map[string]stri
 		"dump":   func(database string) []string { return []string{"sql", "-f", s.file(database + "dump")} },
 	}
 	if s.archive {
-		commands["archive"] = func(string) []string { return s.stoppedArchive().after("archive", "--yes", "restore") }
+		commands["archive"] = func(database string) []string {
+			selection := "--same-owner" // the archive is of another cluster
+			if database == "" {
+				selection = "--database=default"
+			}
+			return s.stoppedArchive().after("archive", "--yes", selection, "restore")
+		}
 	}
 	timeFormat := ""
 	if !s.users { // the first release stored times with their zone

@@ -33,7 +33,7 @@ var requests = []request{
 	{"POST /v1/execute", hranaStatement}, {"POST /v1/batch", hranaBatch},
 	{"POST /v2/pipeline", hranaPipeline}, {"POST /v3/pipeline", hranaPipeline}, {"POST /v3/cursor", hranaBatch},
 	{"POST /db/load", "CREATE TABLE t(a)"}, {"POST /db/execute", `["INSERT INTO t VALUES (1)"]`}, {"GET /db/query?q=SELECT+1"},
-	{"POST /db/query", `["SELECT a FROM t"]`}, {"POST /db/request", `["SELECT a FROM t"]`}, {"GET /db/backup"},
+	{"POST /db/query", `["SELECT a FROM t"]`}, {"POST /db/request", `["SELECT a FROM t"]`}, {"GET /db/backup", "", "default"},
 	{"GET /status"}, {"GET /nodes?ver=2"}, {"GET /leader"},
 
 	// Only the database shop gets the table of_shop.
