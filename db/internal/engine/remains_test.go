@@ -2,8 +2,10 @@ package engine
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
 	"regexp"
@@ -96,4 +98,48 @@ func TestNoDeletedValues(t *testing.T) {
 		}
 	}
 	noError(t, errors.Join(draft.Close(), copied.Close(), export.Close()))
+}
+
+// No backup contains a deleted coordinate of an R-tree, whatever its module and its columns.
+func TestNoDeletedCoordinates(t *testing.T) {
+	t.Parallel()
+	const deleted = 1234567.0 // exact as a float32 too
+	l, e := openAt(t, model.NewestVersion)
+	for name, tree := range map[string]struct{ module, columns, values string }{
+		"line":    {"rtree(id, a, b)", "id, a, b", "i, x, x"},
+		"a box":   {"RTree(id, a, b, c, d, e, f, +note, +more)", "id, a, b, c, d, e, f, note", "i, x, x, i, i, x, x, i"},
+		"whole":   {"rtree_i32(id, a, b, c, d)", "id, a, b, c, d", "i, i, i, x, x"},
+		"polygon": {"geopoly(note)", "rowid, _shape", "i, format('[[0,0],[%d,0],[0,%d],[0,0]]', x, i)"},
+	} {
+		l.must(e, fmt.Sprintf(`create virtual table [%s] using %s;
+			with recursive n(i) as (select 1 union all select i + 1 from n where i < 500)
+			insert into [%[1]s](%[3]s) select %s from (select i, iif(i %% 3, i, %d) x from n);
+			delete from [%[1]s] where rowid %% 3 = 0`, name, tree.module, tree.columns, tree.values, int(deleted)))
+	}
+	rowsIn := func(path string) (all []string) {
+		conn := plainConn(t, path)
+		for _, name := range []string{"line", "a box", "whole", "polygon"} {
+			rows, err := model.QueryAll(conn, "select * from ["+name+"]", func(row *sqlite.Stmt) string {
+				return string(model.AppendRow(nil, row, row.ColumnCount()))
+			})
+			noError(t, err)
+			all = append(all, rows...)
+		}
+		return append(all, pragmaOf(t, conn, "integrity_check"))
+	}
+	remains := func(path string) (count int) {
+		content, err := os.ReadFile(path)
+		noError(t, err)
+		for _, bits := range []uint32{deleted, math.Float32bits(deleted)} {
+			count += bytes.Count(content, binary.BigEndian.AppendUint32(nil, bits))
+		}
+		return count
+	}
+	backup, err := e.Backup(t.Context(), func(BackupState) {})
+	noError(t, err)
+	path := savedFile(t, backup, backup.Bytes)
+	if count := remains(path); count > 0 || !slices.Equal(rowsIn(path), rowsIn(e.file())) {
+		t.Errorf("the backup has %d deleted coordinates, or other rows", count)
+	}
+	noError(t, backup.Close())
 }
