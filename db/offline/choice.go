@@ -183,6 +183,22 @@ func (c *Choice) loses(other *Copy) error {
 // isMended reports whether c.Donors replace all that is wrong with the survivor.
 func (c *Choice) isMended() bool { return c.Quarantined == nil && len(c.Donors) == len(c.Damaged) }
 
+// abandoned returns the IDs of the damaged databases that no other copy replaces.
+func (c *Choice) abandoned() (ids []uint64) {
+	for _, f := range c.Damaged {
+		if c.Rows == nil && c.Donors[f.ID] == nil {
+			ids = append(ids, uint64(f.ID))
+		}
+	}
+	return ids
+}
+
+// IsDone reports whether a recovery would repeat the last one, after which the node has not run.
+func (c *Choice) IsDone() bool {
+	isSame := c.Rows == nil && len(c.Donors) == 0 && slices.Equal(c.abandoned(), c.self.Jump.Without)
+	return !c.self.Jump.IsZero() && !c.Begun && c.Quarantined == nil && c.BadRows == nil && c.Unusable == nil && isSame
+}
+
 // voters returns all voters of the newest configuration of a copy, sorted.
 func (c *Copy) voters() []raft.ID {
 	configuration := c.Configuration.Configuration

@@ -139,7 +139,7 @@ func survey(d *datadir.Dir, self datadir.Node, files wal.Files) (c Copy, err err
 			d.Path, i.Node, i.Cluster, self.Node, c.Cluster)
 	}
 	c.readLog(&i)
-	if c.Unusable != nil && self.Jump != (datadir.Jump{}) && c.Newest.Index == self.Jump.To && c.BadRows == nil {
+	if c.Unusable != nil && !self.Jump.IsZero() && c.Newest.Index == self.Jump.To && c.BadRows == nil {
 		c.Unusable = errors.New("its first start after a recovery or a restore was interrupted: start the node again")
 	}
 	return c, nil

@@ -74,7 +74,7 @@ func (e *Environment) recover(dirs []string, skip raft.Index, yes, look bool) er
 		c.Skip = skip
 		fmt.Fprintf(e.Stdout, "entry %d is skipped: its changes are lost, and later entries that need them fail\n", skip)
 	}
-	if look || skip == 0 && aloneAlready(&c) {
+	if look || (skip == 0 && c.IsDone()) {
 		return nil
 	}
 	if err := e.confirmRecovery(&c, yes); err != nil {
@@ -98,12 +98,6 @@ func (e *Environment) printNextSteps(done offline.Recovered, dir, address string
 	fmt.Fprintf(e.Stdout, "start it:       rsqld --data %s --listen %s\n", dir, address)
 	fmt.Fprintln(e.Stdout, "                with its other flags, such as --archive and --join-secret")
 	fmt.Fprintf(e.Stdout, "then add nodes: rsqld token, and rsqld --join %s with empty data directories\n", address)
-}
-
-// aloneAlready reports whether the node of a copy is the only voter and can start without a recovery.
-func aloneAlready(c *offline.Choice) bool {
-	v := c.Voters([]offline.Copy{c.Copy})
-	return v.Able && len(v.Absent) == 0 && !c.Begun && c.Quarantined == nil && c.BadRows == nil
 }
 
 // confirmRecovery asks the user to confirm the recovery, unless --yes was given.
@@ -162,8 +156,10 @@ func recoveryAdvice(c *offline.Choice, copies []offline.Copy) string {
 		fmt.Fprintf(&b, "it has no log, so writes after entry %d are lost: those that it had not executed,\n"+
 			"and after a power failure those of the last seconds\n"+
 			"if wal/ is a volume that is not mounted, mount it instead\n", c.Applied.Index)
-	case aloneAlready(c):
-		fmt.Fprintln(&b, "it is the only voter, so it needs no recovery: start it; nothing is changed")
+	case c.IsDone():
+		fmt.Fprintln(&b, "it is recovered already: start it; nothing is changed")
+	case v.Able && len(v.Present)+len(v.Absent) == 1:
+		fmt.Fprintln(&b, "it is the only voter: unless it is an older copy or its start fails, start it without a recovery")
 	case v.Able:
 		fmt.Fprintln(&b, "no recovery is needed: if these nodes are started, they elect a leader")
 		if len(v.Absent) > 0 {
@@ -179,7 +175,7 @@ func recoveryAdvice(c *offline.Choice, copies []offline.Copy) string {
 
 // printArchiveAdvice names the archive, which may have writes that the survivor has missed.
 func printArchiveAdvice(w io.Writer, c *offline.Choice) error {
-	if aloneAlready(c) {
+	if c.IsDone() {
 		return nil
 	}
 	address, err := (&datadir.Dir{Path: c.Dir}).Archive()
@@ -232,7 +228,8 @@ func damageAdvice(c *offline.Choice) string {
 		if donor := c.Donors[f.ID]; donor != nil {
 			fmt.Fprintf(&b, "its database %s is damaged, and is replaced by a copy of that of %s\n", f.Name, donor.Dir)
 		} else {
-			fmt.Fprintf(&b, "its database %s is damaged: unless the log repairs it, it is missing until you restore or drop it\n", f.Name)
+			fmt.Fprintf(&b, "its database %s is damaged: unless the log repairs it at the next start, it is missing until\n"+
+				"you restore or drop it; if its files are on a volume that is not mounted, mount that first\n", f.Name)
 		}
 	}
 	return b.String()

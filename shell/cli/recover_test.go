@@ -55,10 +55,17 @@ func TestRecoverCommand(t *testing.T) {
 	mustContain(t, recovered(t, "yes\n", 0, dir), "recovered: node 3 is the only member of the cluster, in epoch 1-",
 		"with all entries up to 10", "start it:       rsqld --data "+dir)
 	mustContain(t, recovered(t, "", 0, "--yes", dir), "entries     1 to 12, the newest of term 3", "members     voters=[3], by entry 11",
-		"it needs no recovery")
+		"it is recovered already")
 	if c, err := offline.Survey(dir); err != nil || c.Epoch.Number != 1 || c.Last.Index != 12 {
 		t.Errorf("the copy was recovered twice: %+v, %v", c, err)
 	}
+}
+
+// An older copy of the only voter must not use its indexes again, so it gets a recovery like any other.
+func TestRecoverSoleVoter(t *testing.T) {
+	dir, _ := stoppedMember(t, 3, 10, 3)
+	mustContain(t, recovered(t, "", 2, dir), "it is the only voter: unless it is an older copy", "--yes")
+	mustContain(t, recovered(t, "", 0, "--yes", dir), "recovered: node 3 is the only member of the cluster, in epoch 1-")
 }
 
 // The address of the archive is only advice, so a recovery does not need it.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -117,6 +118,54 @@ func TestRecoveryJumps(t *testing.T) {
 	})
 }
 
+// The first start discards the log, so it waits for a database that the recovery has seen intact. A file that returns
+// gets the entries that it lacks, and another recovery gives up one that does not.
+func TestJumpNeedsAllDatabases(t *testing.T) {
+	for _, how := range []Damage{Deleted, Truncated, Foreign} {
+		t.Run(string(how), func(t *testing.T) {
+			t.Parallel()
+			Start(t, Options{}, func(c *Cluster) {
+				c.must(c.Admin().Control("database", "create", "other"))
+				c.must(c.Admin().Control("database", "create", "away"))
+				away, other := c.Leader().DatabaseID("away"), c.Leader().DatabaseID("other")
+				client := c.ClientWith(driver.Config{Database: "away"})
+				c.must(client.Exec("create table jumped(a)"))
+				time.Sleep(time.Second)
+				survivor := c.Follower()
+				survivor.Stop()
+				older := survivor.Image()
+				survivor.Start()
+				c.must(client.Exec("insert into jumped values('kept')"))
+				time.Sleep(2 * time.Second)
+				survivor.Stop()
+				for _, n := range c.running() {
+					n.Retire()
+				}
+				survivor.recoverAlone()
+				survivor.Damage(how, away, other, "")
+				if err := survivor.Open(); err == nil || !strings.Contains(err.Error(), `needs the database "away"`) {
+					c.Fatalf("the start without a database returns %v", err)
+				}
+				refused := survivor.Image()
+
+				survivor.recoverAlone()
+				survivor.Start()
+				c.must(c.Admin().Control("database", "drop", "away"))
+				survivor.Stop()
+
+				survivor.Revert(refused)
+				c.must(os.MkdirAll(filepath.Join(filepath.Dir(c.directoryOf(survivor.Dir(), other)), fmt.Sprint(away)), 0o700))
+				survivor.Damage(Older, away, other, older)
+				survivor.Start()
+				rows, err := c.ClientWith(driver.Config{Database: "away"}, survivor.number).Query("select a from jumped")
+				if err != nil || fmt.Sprint(rows) != "[[kept]]" {
+					c.Errorf("the database that has returned has %v, %v", rows, err)
+				}
+			})
+		})
+	}
+}
+
 // After a crash or a power failure at any operation of the jump, a start completes it, also after another recovery.
 func TestJumpCrashes(t *testing.T) {
 	for _, test := range []struct{ power, again bool }{{false, false}, {true, false}, {true, true}} {
@@ -169,7 +218,7 @@ func (n *Node) crashInJump(operations int, power bool) bool {
 	n.bury(<-dead)
 	self, err := datadir.ReadNode(filepath.Join(n.Dir(), "node.json"))
 	c.must(err)
-	return self.Jump != datadir.Jump{}
+	return !self.Jump.IsZero()
 }
 
 // The archive keeps the moments of both histories, and reports abandoned writes also after a repeated recovery.
