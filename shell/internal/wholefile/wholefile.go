@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 
 	"github.com/rsqld/rsqld/db/userfile"
 	"github.com/rsqld/rsqld/raft/wal"
@@ -22,8 +23,12 @@ type File struct {
 	force bool // replace an existing file
 	// dropsJournals permits the removal of its journals.
 	dropsJournals bool
-	// unsynced is the number of bytes since the last sync.
+	// unsynced is the number of bytes since the last sync began.
 	unsynced int
+	// syncing has at most one sync, which runs beside the next writes. syncErr keeps its error, which the system reports
+	// only once.
+	syncing sync.WaitGroup
+	syncErr error
 }
 
 // syncBytes is how much is written between two syncs. A single sync of gigabytes would stop the log of a node on the
@@ -33,10 +38,21 @@ const syncBytes = 8 << 20
 // Write appends to the file.
 func (w *File) Write(b []byte) (int, error) {
 	n, err := w.File.Write(b)
-	if w.unsynced += n; err == nil && w.unsynced >= syncBytes {
-		w.unsynced, err = 0, w.Sync()
+	w.unsynced += n
+	if err != nil || w.unsynced < syncBytes {
+		return n, err
 	}
-	return n, err
+	if err := w.awaitSync(); err != nil {
+		return n, err
+	}
+	w.unsynced = 0
+	w.syncing.Go(func() { w.syncErr = w.Sync() })
+	return n, nil
+}
+
+func (w *File) awaitSync() error {
+	w.syncing.Wait()
+	return w.syncErr
 }
 
 // ReadFrom keeps io.Copy from going around Write.
@@ -100,7 +116,7 @@ func (w *File) vacant() error {
 
 // Finish makes the file durable and renames it.
 func (w *File) Finish() error {
-	err := errors.Join(w.Sync(), w.Close())
+	err := errors.Join(w.awaitSync(), w.Sync(), w.Close())
 	if err == nil {
 		err = w.vacant() // another program may have created the file meanwhile
 	}
@@ -117,4 +133,4 @@ func (w *File) Finish() error {
 }
 
 // Drop removes the incomplete file.
-func (w *File) Drop() error { return errors.Join(w.Close(), os.Remove(w.Name())) }
+func (w *File) Drop() error { return errors.Join(w.awaitSync(), w.Close(), os.Remove(w.Name())) }
