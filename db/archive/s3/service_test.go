@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"bytes"
 	"context"
 	"crypto/md5"
 	"encoding/base64"
@@ -94,6 +95,7 @@ func refuse(w http.ResponseWriter, status int, code string) bool {
 
 func (s *service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
+	r.Body = io.NopCloser(bytes.NewReader(body)) // for the rule
 	s.mu.Lock()
 	s.requests = append(s.requests, r)
 	s.mu.Unlock()

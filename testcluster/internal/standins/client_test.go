@@ -11,6 +11,8 @@ import (
 	"testing"
 )
 
+var modulesOfNode = regexp.MustCompile(`minio|aws-sdk-go|automemlimit`)
+
 // TestClientCopy proves that the modules of make client are complete on every system, that they impose on a program
 // only the modules that the driver uses, and that a program works with them.
 func TestClientCopy(t *testing.T) {
@@ -28,7 +30,7 @@ func TestClientCopy(t *testing.T) {
 	}
 
 	dir := moveToCopy(t, "testdata/moved")
-	if modules := run(t, dir, nil, "go", "list", "-m", "all"); strings.Contains(modules, "minio") {
+	if modules := run(t, dir, nil, "go", "list", "-m", "all"); modulesOfNode.MatchString(modules) {
 		t.Errorf("the program has the dependencies of a node:\n%s", modules)
 	}
 	if text := run(t, dir, nil, "go", "list", "-m", "golang.org/x/text"); text != "golang.org/x/text v0.14.0\n" {
