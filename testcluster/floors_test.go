@@ -37,7 +37,7 @@ var floors = [][]string{
 	{"raft"},
 	// Libraries that know neither a node nor the engine.
 	{"db/memory", "db/metric", "db/userfile", "db/watch"},
-	{"db/internal"},
+	{"db/internal", "internal"},
 	{"db/sqltext"},
 }
 
@@ -51,6 +51,8 @@ var doors = map[string][]string{
 	"github.com/jedib0t/go-pretty": {"shell/repl", "shell/cli", "testcluster/terminal"},
 	"github.com/prometheus/":       {"db/httpapi"},
 	"github.com/minio/":            {"db/archive/s3"},
+	"github.com/aws/":              {"db/archive/s3"},
+	"github.com/KimMachineGun/":    {"db/memory"},
 }
 
 // goList returns the output of go list.
@@ -131,6 +133,18 @@ func TestDriverLinksNoQUIC(t *testing.T) {
 		if strings.HasPrefix(name, "github.com/quic-go/") || strings.HasPrefix(name, "modernc.org/") {
 			t.Errorf("the driver imports %s", name)
 		}
+	}
+}
+
+// TestClientModules proves that the driver and the drop-in replacements bring no further module into a program.
+func TestClientModules(t *testing.T) {
+	const format = "{{with .Module}}{{if not .Main}}{{.Path}}{{end}}{{end}}"
+	const want = "github.com/planetscale/vtprotobuf golang.org/x/sys golang.org/x/text google.golang.org/protobuf"
+	used := strings.Fields(goList(t, "-deps", "-f", format,
+		module+"/db/driver", module+"/db/control", module+"/db/standin"))
+	slices.Sort(used)
+	if got := strings.Join(slices.Compact(used), " "); got != want {
+		t.Errorf("the clients use the modules %s, want %s", got, want)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/internal/spelling"
 	"github.com/rsqld/rsqld/shell/repl"
 )
 
@@ -117,7 +118,7 @@ func (e *Environment) chooseDatabase(ctx context.Context, j *archiveJob, set *en
 	}
 	names := namesOf(set.Databases())
 	text := fmt.Sprintf("there is no database %s after entry %d, only %s", name, set.Applied(), repl.SomeNames(names))
-	if similar := repl.Nearest(name, names); others == nil && similar != "" {
+	if similar := spelling.Nearest(name, names); others == nil && similar != "" {
 		text += fmt.Sprintf("; did you mean %s?", similar)
 	}
 	return d, errors.New(strings.Join(append([]string{text}, others...), "\n"))

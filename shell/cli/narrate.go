@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/internal/spelling"
 	"github.com/rsqld/rsqld/raft/replica"
 	"github.com/rsqld/rsqld/shell/repl"
 	"github.com/rsqld/rsqld/testcluster"
@@ -52,7 +53,7 @@ func (n *narrator) run(ctx context.Context, args []string) error {
 	verb, known := verbs[args[0]]
 	if !known {
 		names := []string{"kill", "restart", "partition", "heal", "slow", "add", "learner"}
-		if near := repl.Nearest(args[0], names); near != "" {
+		if near := spelling.Nearest(args[0], names); near != "" {
 			return fmt.Errorf("unknown .demo %q; did you mean %s?", args[0], near)
 		}
 		return fmt.Errorf("unknown .demo %q; there are %s", args[0], strings.Join(names, ", "))

@@ -10,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/internal/spelling"
 )
 
 // Database is the Operation of .database.
@@ -160,7 +161,7 @@ func findDatabase(ctx context.Context, c Client, name string) (control.Database,
 	if i := slices.Index(namesOf(list), name); i >= 0 {
 		return list[i], nil
 	}
-	if near := Nearest(name, namesOf(list)); near != "" {
+	if near := spelling.Nearest(name, namesOf(list)); near != "" {
 		return control.Database{}, fmt.Errorf("there is no database %q: did you mean %q?", name, near)
 	}
 	return control.Database{}, fmt.Errorf("there is no database %q: `rsqld database list` shows the names", name)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/dump"
 	"github.com/rsqld/rsqld/db/sqltext"
+	"github.com/rsqld/rsqld/internal/spelling"
 )
 
 // visibleObjects excludes the internal tables of SQLite.
@@ -79,9 +80,9 @@ func (c *schema) tables() []string { return slices.Sorted(maps.Keys(c.columns)) 
 func (c *schema) nearest(kind, name, sql string) string {
 	switch kind {
 	case "table":
-		return Nearest(name, c.tables())
+		return spelling.Nearest(name, c.tables())
 	case "function":
-		return Nearest(name, c.functions)
+		return spelling.Nearest(name, c.functions)
 	}
 	words, s := map[string]bool{}, sqltext.NewScanner(sql)
 	for t := s.Next(); t.Kind != sqltext.End; t = s.Next() {
@@ -105,7 +106,7 @@ func (c *schema) nearestColumn(name string, tables []string) string {
 			}
 		}
 	}
-	near := Nearest(name, all)
+	near := spelling.Nearest(name, all)
 	if near == "" {
 		return ""
 	}

@@ -1,4 +1,4 @@
-package repl
+package spelling
 
 import "strings"
 
@@ -7,7 +7,7 @@ import "strings"
 // as long as word.
 func Nearest(word string, candidates []string) string {
 	word = strings.ToLower(word)
-	best, least := "", max(1, (len(word)+1)/3)+1
+	best, least := "", min(max(1, (len(word)+1)/3)+1, len(word))
 	for _, candidate := range candidates {
 		d := distance(word, strings.ToLower(candidate), least+1)
 		if d < least || d == least && best != "" && len(best) != len(word) && len(candidate) == len(word) {
@@ -18,7 +18,7 @@ func Nearest(word string, candidates []string) string {
 }
 
 // distance returns the number of inserted, deleted, changed and swapped neighbouring bytes between a and b (optimal
-// string alignment), or limit if it is not smaller than limit.
+// string alignment), or limit if it is not smaller than limit. The limit bounds the work for a long word of a client.
 func distance(a, b string, limit int) int {
 	if len(a)-len(b) >= limit || len(b)-len(a) >= limit {
 		return limit
