@@ -49,9 +49,9 @@ func (s *separatedFile) checkFirst(r record) error {
 // checkWidths reports the rows that do not have one value for each field. Some rows with more values indicate a
 // separator in a value, which shifts the following ones.
 func (s *separatedFile) checkWidths(t *tally) error {
-	if t.long.found() && !s.options.IgnoreExtra && (s.header.number > 0 || t.long.count < s.rows) {
+	if t.long.found() && !s.options.IgnoreExtra {
 		remedy := "--ignore-extra to drop the last values"
-		if t.long.count == s.rows && !s.rowNames {
+		if t.long.count == s.rows && s.header.number > 0 && !s.rowNames {
 			remedy = "--row-names if the header lacks the name of the first column, or " + remedy
 		}
 		return s.options.errorAt(t.long.line, "the row has more values than the %s, and %s is left over: "+

@@ -12,7 +12,8 @@
 //   - Each line is a row, the header, empty, or one of [Plan.Skipped]. [Plan.Account] counts them.
 //   - No guess skips a record that has the shape of the rows. If two readings are plausible, Scan returns an error with
 //     the first rows of each and the flags of .import that select it. What it assumes is in [Plan.Summary].
-//   - A conversion to a number can be undone, or it is in [Plan.Warnings].
+//   - Unless an option says so, no value is left out, and no number gets another whole part. Any other conversion to a
+//     number can be undone, or it is in [Plan.Warnings].
 //
 // Short numbers of separated values remain text, in the form of an SQL literal, which the affinity of the column
 // converts. Reals with an exponent or many digits are converted here, so that each becomes the nearest REAL.
@@ -37,9 +38,9 @@
 //     Otherwise it is an error.
 //   - A comment with # is skipped. It is loaded with a warning if it has as many values as a row.
 //   - A repetition of the header above numbers, and a final Ctrl-Z, are skipped.
-//   - A row with too few values gets NULL for the rest, with a warning. One with too many is an error, because a
-//     separator in a value may have shifted the others. If there is no header and all rows have too many, the extra
-//     values are dropped with a warning.
+//   - A row with too few values gets NULL for the rest, with a warning. If it is shorter than all others and ends the
+//     file without a line end, the file may be cut off, which is an error.
+//   - A row with too many values is an error, because a separator in a value may have shifted the others.
 //   - Units below the header, and totals or a note below the rows, are errors. A line that may well be a row is loaded
 //     with a warning, such as a last one that equals the sums above it and has no label like Total.
 //
@@ -72,7 +73,7 @@
 // more digits than an INTEGER or a REAL can hold, numbers with a unit, and numbers among texts such as n/a. The same
 // holds for what looks like codes: 1.1 beside 1.10, 12E4 without any fraction, "2,1" among integers, and "101,102,103".
 // In an existing table, a numeric column gets a warning if it receives text, or if its type changes the digits of a
-// value, as when 00601 becomes 601.
+// value, as when 00601 becomes 601. It is an error if the column would round the whole part of a number.
 //
 // A column of numbers gets a warning if two of its texts become the same number, such as 3 and 3.0 or 0.1 and
 // 0.10000000000000001, or if a last zero is lost among fractions of different lengths, such as 1.9 and 1.10. A long
@@ -80,11 +81,10 @@
 //
 // Each column has one decimal separator. For a column that shows none:
 //
-//   - Like 1,234: as the other columns show. If they do not: thousands with a warning in a file with commas, and
-//     otherwise an error.
-//   - Like 1.234: a decimal point; an error if another column has decimal commas.
-//   - Like 1.234, separated by semicolons, and no column shows a decimal point: an error; in an existing column for
-//     fractions, a decimal point with a warning.
+//   - Like 1,234: as the other columns show, and an error if they do not.
+//   - Like 1.234: an error if another column has decimal commas. A decimal point if another column shows one, if all
+//     numbers have this form and no semicolons separate them, or in a column for fractions in an export. Otherwise an
+//     error.
 //
 // # JSON
 //

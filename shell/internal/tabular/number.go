@@ -25,6 +25,8 @@ type number struct {
 	literal bool // is an SQL literal
 	// rounded is set if it was computed as a REAL, and its last digit does not come back.
 	rounded bool
+	// inexact is set if it has no exponent, and a REAL changes its digits before the decimal separator.
+	inexact bool
 }
 
 // style is a set of ways to write a number. They tell whether a column may have two texts for one number.
@@ -171,7 +173,9 @@ func parseNumber(s string, decimal byte) (n number) {
 	}
 	n.setStyle(sign, whole, group, fraction, tail)
 	if exponent != "" || digits+len(fraction) > exactDigits {
-		n.measure(toLiteral(s, decimal))
+		literal := toLiteral(s, decimal)
+		n.measure(literal)
+		n.inexact = exponent == "" && (n.long || n.wide) && changesWhole(literal)
 	}
 	return n
 }
@@ -211,6 +215,17 @@ func (n *number) measure(literal string) {
 		n.scales >= 1<<computedDigits {
 		n.long, n.rounded = false, true
 	}
+}
+
+// changesWhole reports whether the whole part of a literal without an exponent is neither the value of a REAL nor the
+// shortest text of one, which some programs write with zeros instead of an exponent.
+func changesWhole(literal string) bool {
+	whole, _, _ := strings.Cut(literal, ".")
+	if whole = strings.TrimLeft(whole, "+-0"); whole == "" {
+		return false
+	}
+	value, _ := strconv.ParseFloat(whole, 64) // infinite if it is out of range
+	return strconv.FormatFloat(value, 'f', 0, 64) != whole && strconv.FormatFloat(value, 'f', -1, 64) != whole
 }
 
 // isWide reports whether an integer is outside of the range in which a REAL has each one.

@@ -30,6 +30,7 @@ type record struct {
 	stray     bool // a quotation mark in a quoted cell is not doubled
 	bare      bool // a cell that is not quoted has a quotation mark
 	cut       bool // a malformed cell of a skipped record was ended with its line
+	unended   bool // the file ends without a line end
 	backslash bool // a cell has a backslash
 	// With backslash escapes: a quoted cell has an escaped quotation mark, and an escape has no meaning.
 	escapedQuote, unknownEscape bool

@@ -254,6 +254,7 @@ func (j *jsonFile) observeValue(f *field, raw []byte, line int) (size int) {
 	case int64:
 		if f.kinds.integer = true; isWide(value) {
 			f.wide.add(line, string(raw))
+			f.observeSize(parseNumber(string(raw), '.'), string(raw), line)
 		}
 	case float64:
 		if f.kinds.real = true; len(raw) > exactDigits && parseNumber(string(raw), '.').rounded {
@@ -263,6 +264,7 @@ func (j *jsonFile) observeValue(f *field, raw []byte, line int) (size int) {
 		switch {
 		case isJSONNumber(raw):
 			f.long.add(line, value)
+			f.observeSize(parseNumber(value, '.'), value, line)
 		case !j.isNull(value):
 			if raw[0] == '"' && losesSurrogate(raw, value) {
 				j.surrogates.add(line, "")

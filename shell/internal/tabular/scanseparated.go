@@ -1,6 +1,7 @@
 package tabular
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -23,10 +24,12 @@ type separatedFile struct {
 	// doubt is set if the quotation marks may have another meaning.
 	doubt bool
 
+	// cutOff is the error for a file that seems to end within a row. It casts no doubt on the quoting.
+	cutOff error
+
 	origin origin
-	// export is set if the file is read as an export of the existing table. nulls is set if empty values are NULL, and
-	// nullRows if a line with only such values is a row.
-	export, nulls, nullRows bool
+	// nulls is set if empty values are NULL, and nullRows if a line with only such values is a row.
+	nulls, nullRows bool
 }
 
 // tally is what the scan notes about whole rows.
@@ -34,6 +37,10 @@ type tally struct {
 	first              record
 	tail               tail
 	short, long, stray finding
+	// fewest is the number of values in the shortest of the short rows.
+	fewest int
+	// unfinished is set if the last row has no line end, and fewer values than each other row.
+	unfinished bool
 	// comments and headers are rows that look like those.
 	comments, headers finding
 	backslashes       backslashes
@@ -52,7 +59,7 @@ func scanSeparated(source Source, p *Plan, sample []byte) (*Plan, error) {
 	s := &separatedFile{Plan: p, dialect: d}
 	failure := s.scan(source)
 	if failure == nil && !s.doubt || errors.Is(failure, errTooLong) {
-		return p, failure
+		return p, cmp.Or(failure, s.cutOff)
 	}
 	chosen, warning, err := o.chooseQuoting(source, d, failure != nil)
 	if err != nil {
@@ -65,7 +72,7 @@ func scanSeparated(source Source, p *Plan, sample []byte) (*Plan, error) {
 	if warning != "" {
 		s.Warnings = slices.Insert(s.Warnings, 0, warning)
 	}
-	return s.Plan, failure
+	return s.Plan, cmp.Or(failure, s.cutOff)
 }
 
 func (s *separatedFile) scan(source Source) error {
@@ -98,6 +105,7 @@ func (s *separatedFile) scan(source Source) error {
 	if err := s.checkTail(&t.tail); err != nil {
 		return err
 	}
+	s.cutOff = s.checkEnd(&t)
 	return s.checkWidths(&t)
 }
 
@@ -177,6 +185,9 @@ func (s *separatedFile) observeRow(r record, t *tally) {
 		t.stray.add(r.line, "")
 	}
 	if n := len(r.cells); n < len(s.fields) && !s.fields[n].unnamed {
+		if !t.short.found() || n < t.fewest {
+			t.fewest, t.unfinished = n, r.unended
+		}
 		t.short.add(r.line, r.cells[n-1])
 	}
 	if len(s.fields) > 1 && r.remark() {

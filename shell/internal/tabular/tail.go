@@ -85,6 +85,17 @@ func (s *separatedFile) checkTail(t *tail) error {
 	return nil
 }
 
+// checkEnd refuses a file that ends in the middle of a row, as an interrupted download does.
+func (s *separatedFile) checkEnd(t *tally) error {
+	if !t.unfinished || s.options.Footer != nil {
+		return nil
+	}
+	rows := t.tail.last()
+	reason := fmt.Sprintf("the file may be cut off, because its last line has only %d of %d values and no line end",
+		t.fewest, len(s.fields))
+	return s.unclearTail(&t.tail, rows, len(rows)-1, reason)
+}
+
 // checkTotals examines the last row with a number, which is one of the last rows.
 func (s *separatedFile) checkTotals(t *tail, rows []tailRow, at int) error {
 	above := slices.Clone(t.sums)
