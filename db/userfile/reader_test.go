@@ -66,7 +66,7 @@ func FuzzText(f *testing.F) {
 		if strings.HasPrefix(content, "\x1f\x8b") {
 			return
 		}
-		wide := strings.Contains(content, "\x00") || strings.HasPrefix(content, "\xff\xfe") || strings.HasPrefix(content, "\xfe\xff")
+		wide := strings.HasPrefix(content, "\xff\xfe") || strings.HasPrefix(content, "\xfe\xff")
 		if err == nil && !wide && plain != strings.TrimPrefix(content, "\ufeff") {
 			t.Errorf("it reads %q", plain)
 		}

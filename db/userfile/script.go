@@ -43,6 +43,12 @@ func (l *Lines) NextSQL() (string, error) {
 
 // Next returns a line with its end, or the last one with io.EOF. The first line does not end within quotes.
 func (l *Lines) Next() (string, error) {
+	if l.ends == "" {
+		begin, _ := l.r.Peek(2) // a Reader repeats its error, so the next read returns it
+		if err := checkBeginning(string(begin)); err != nil {
+			return "", err
+		}
+	}
 	var line []byte
 	closing := "" // ends the quote that is open at the end of the line so far
 	for {
@@ -145,7 +151,7 @@ func Script(text string) (string, error) { return joinLines(text, (*Lines).Next)
 
 func joinLines(text string, next func(*Lines) (string, error)) (string, error) {
 	if !strings.Contains(text, "\r") {
-		return text, nil
+		return text, checkBeginning(text)
 	}
 	var all strings.Builder
 	all.Grow(len(text))

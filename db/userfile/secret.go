@@ -8,9 +8,10 @@ import (
 	"strings"
 )
 
-// ReadSecret is [ReadFile] for a file that contains a secret. Its error passes through [HideSecret].
+// ReadSecret is [ReadFile] for a file that contains a secret, which may have any bytes. Its error passes through
+// [HideSecret].
 func ReadSecret(path string) ([]byte, error) {
-	text, err := ReadFile(path)
+	text, err := readLines(path)
 	return text, HideSecret(err)
 }
 

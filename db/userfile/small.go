@@ -12,9 +12,21 @@ import (
 // maxSmall is the maximum size in bytes of the text that ReadFile returns.
 const maxSmall = 1 << 20
 
-// ReadFile returns the text of a small file, such as settings, a token or keys, with LF as its line end. Errors contain the path.
+// ReadFile returns the text of a small file, such as settings or a certificate, with LF as its line end. Errors contain the path.
 // StdinName selects the standard input of the process.
 func ReadFile(path string) ([]byte, error) {
+	text, err := readLines(path)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkBeginning(string(text)); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return text, nil
+}
+
+// readLines returns the decoded content of a small file, with LF as its line end.
+func readLines(path string) ([]byte, error) {
 	text, err := readDecoded(path)
 	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
 	text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))

@@ -25,7 +25,7 @@ func importCommands() []Command {
 // importOptions follows the description in the help of .import.
 const importOptions = `
   --dry-run               show what was detected, and change nothing
-  --encoding NAME         the encoding, such as windows-1251
+  --encoding NAME         the encoding if it is not UTF-8, such as windows-1252
   --csv, --tabs           commas or tabs separate the values
   --separator C           the byte C separates the values
   --one-column            each line is one value

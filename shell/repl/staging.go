@@ -121,7 +121,7 @@ func (c *encodingCheck) check(p *progress, name string, statement Statement) {
 	if !c.warned && !utf8.ValidString(statement.Text) {
 		c.warned = true
 		p.warn("%s:%d: the dump is not UTF-8, and its texts are stored with the invalid bytes; "+
-			"convert it first, for example with `iconv -f WINDOWS-1252 -t UTF-8`", name, statement.Line)
+			"convert it first, for example with `iconv -f ENCODING -t UTF-8`", name, statement.Line)
 	}
 }
 
