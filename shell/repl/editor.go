@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -24,6 +25,7 @@ type Terminal struct {
 	keyboard *keyboard
 	plain    bool   // the terminal cannot edit a line
 	restore  func() // result of SaveTerminal
+	columns  int    // the width of the terminal when liner last measured it
 
 	held   string // pasted text before the line of the editor
 	indent string // begins the line of the editor, and stands for the tabs at the end of held
@@ -68,6 +70,7 @@ func NewTerminal(history *History, complete func(line string, pos int) (head str
 	os.Stdin = input
 	t.liner = liner.NewLiner()
 	os.Stdin = terminal
+	t.columns = terminalColumns()
 	if err := keepOutput(); err != nil {
 		return nil, errors.Join(fmt.Errorf("setting the mode of the terminal: %w", err), t.liner.Close())
 	}
@@ -125,7 +128,7 @@ func (t *Terminal) insertBlock(before, after string) {
 // Prompt reads a line. Pasted text may contain several lines, separated by line feeds.
 func (t *Terminal) Prompt(prompt string) (string, error) {
 	if t.plain {
-		return t.liner.Prompt(prompt)
+		return withoutCutLine(t.readPlain(prompt))
 	}
 	fmt.Print(pasteModeOn)
 	defer fmt.Print(pasteModeOff)
@@ -167,7 +170,12 @@ func (t *Terminal) Prompt(prompt string) (string, error) {
 func (t *Terminal) edit(prompt, before, after string) (string, error) {
 	t.pasted = nil
 	t.last = ""
+	isNarrow := t.columns < utf8.RuneCountInString(prompt)+minEditColumns
 	line, err := t.keyboard.serve(func() (string, error) {
+		if isNarrow {
+			return t.readPlain(prompt)
+		}
+		defer func() { t.columns = terminalColumns() }()
 		return t.liner.PromptWithSuggestion(prompt, before+after, utf8.RuneCountInString(before))
 	})
 	if errors.Is(err, liner.ErrPromptAborted) {
@@ -177,6 +185,11 @@ func (t *Terminal) edit(prompt, before, after string) (string, error) {
 	if typed, isBlock := strings.CutSuffix(line+"\n", blockKeys); isBlock {
 		t.insertBlock(typed, "")
 		t.pasted.isReadOnly = true
+		t.pasted.err = cmp.Or(t.pasted.err, checkPlain(t.pasted.text))
+		return line, err
+	}
+	if isNarrow {
+		return withoutCutLine(line, err)
 	}
 	return line, err
 }

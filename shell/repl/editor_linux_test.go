@@ -144,3 +144,31 @@ func startTerminal(t *testing.T, program string) *terminal.Terminal {
 	p.Await("the start", "rsqld> ")
 	return p
 }
+
+// A terminal without the line editor cuts or splits a long line. No part of its statement runs.
+func TestLongLineWithoutEditor(t *testing.T) {
+	long := "'" + strings.Repeat("x", 6000) + "', 2;"
+	for _, test := range []struct {
+		name, term, send string
+		columns          int
+	}{
+		{"dumb", "dumb", long, 80},
+		{"no size", "xterm", long, 0},
+		{"no size, pasted", "xterm", string(pasteBegin) + long + "\n3" + string(pasteEnd), 0},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			command := exec.Command(os.Args[0])
+			command.Env = append(os.Environ(), "RSQLD_TEST_PROGRAM=shell", "TERM="+test.term)
+			p := terminal.Start(t, command, test.columns)
+			p.Await("the start", "rsqld> ")
+			p.Send("select 1,\n")
+			p.Await("the first line", "...> ")
+			p.Send(test.send + "\n")
+			p.Await("the long line", "may cut a line of more than 4000 bytes")
+			p.Await("the long line", "rsqld> ")
+			short := "select '" + strings.Repeat("x", 3900) + "';"
+			p.Send(short + "\n")
+			p.Await("the next statement", fmt.Sprintf("[%d bytes, %08x]", len(short), crc32.ChecksumIEEE([]byte(short))))
+		})
+	}
+}

@@ -27,7 +27,7 @@ type layout struct {
 	headers string // "on", "off", or "auto", which depends on the mode
 	null    string // text for NULL; nullUnset selects the default of the mode
 	table   string // for mode insert
-	records string // "on", "off", or "auto", which prints a table that does not fit the terminal as records
+	records string // "on", "off", or "auto", which prints a table that is too wide as records
 	color   bool
 	// beginsFile is set if the output is empty so far and no terminal.
 	beginsFile bool

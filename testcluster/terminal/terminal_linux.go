@@ -1,6 +1,7 @@
 package terminal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -31,7 +32,8 @@ func Attach(t testing.TB, input io.Writer, output *os.File, columns int) *Termin
 	return &Terminal{Screen: Screen{Columns: columns}, t: t, input: input, output: output}
 }
 
-// Start runs a command in a new terminal with 24 lines. The end of the test kills it.
+// Start runs a command in a new terminal with 24 lines. The end of the test kills it. With 0 columns, the terminal does
+// not report the width of its screen.
 func Start(t testing.TB, command *exec.Cmd, columns int) *Terminal {
 	t.Helper()
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
@@ -61,7 +63,7 @@ func Start(t testing.TB, command *exec.Cmd, columns int) *Terminal {
 		_ = command.Process.Kill() // fails if it has ended
 		_ = command.Wait()         // reports the kill
 	})
-	return Attach(t, master, master, columns)
+	return Attach(t, master, master, cmp.Or(columns, 80))
 }
 
 // Send sends input as a user types or pastes it.
