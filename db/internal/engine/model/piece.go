@@ -49,7 +49,7 @@ type Piece struct {
 	IsExplain bool
 	// ChangesSchema reports whether the statement changes the schema, which following statements may need to compile.
 	ChangesSchema bool
-	// UsesDatabase reports whether SQLite needs a transaction for the statement, unlike for SELECT 1.
+	// UsesDatabase reports whether SQLite needs a transaction for the statement, unlike for SELECT 1 or EXPLAIN.
 	UsesDatabase bool
 	// Scans reports whether the statement is a write that reads or deletes a whole table or index.
 	Scans bool

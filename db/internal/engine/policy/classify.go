@@ -16,12 +16,13 @@ func (p *Preparer) Classify(text string) (model.Piece, string, error) {
 		return model.Piece{SQL: text, Class: model.Empty}, "", nil
 	}
 	defer p.Done(stmt)
+	isExplain := stmt.IsExplain() != 0
 	piece := model.Piece{
 		SQL: text[:len(text)-len(rest)], Class: ClassOf(text, stmt, &p.Analysis),
 		Parameters: model.Parameters(stmt), ForeignKeys: p.Analysis.ForeignKeys, KeySwitches: p.Analysis.KeySwitches(),
-		LegacyAlterTable: p.Analysis.LegacyAlterTable, ChangesSchema: p.Analysis.Schema, Switches: p.Analysis.Switches,
-		Vacuum: sqltext.First(text).Is("vacuum"), Columns: Columns(stmt), IsExplain: stmt.IsExplain() != 0,
-		UsesDatabase: stmt.UsesDatabase(),
+		LegacyAlterTable: p.Analysis.LegacyAlterTable, Switches: p.Analysis.Switches,
+		Vacuum: sqltext.First(text).Is("vacuum"), Columns: Columns(stmt), IsExplain: isExplain,
+		ChangesSchema: p.Analysis.Schema && !isExplain, UsesDatabase: stmt.UsesDatabase() && !isExplain,
 	}
 	if piece.Class == model.Write {
 		piece.Optional = p.Analysis.Optimize != 0
