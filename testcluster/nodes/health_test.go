@@ -42,7 +42,7 @@ type says map[string]string
 
 var healthCauses = map[string]healthCause{
 	"lost majority": {nodes: 2, harm: func(c *patient) { c.Node(2).Kill() }, says: says{
-		"quorum": "no majority", "leader": "no leader", "unreachable": "n2: does not answer n1",
+		"quorum": "no majority", "leader": "no leader", "unreachable": "n2: does not answer at ",
 		"not_ready": "n1: "}},
 	"cut link": {says: says{"link": "n2: has no connection with n3"},
 		harm: func(c *patient) { c.Network.Cut(whole.Between(2, 3), 0) }},

@@ -70,7 +70,7 @@ func (v *View) quorumWarnings() (warnings []control.Warning) {
 func (v *View) nodeWarnings() (warnings []control.Warning) {
 	for _, n := range v.Nodes {
 		if id := raft.ID(n.ID); n.Role == control.Unreachable && !slices.Contains(v.Leaving, id) {
-			text := fmt.Sprintf("does not answer %s at %s", v.Asked, n.Address)
+			text := fmt.Sprintf("does not answer at %s when %s asks", n.Address, v.Asked)
 			remedy := "start it, or check its UDP port; if it is lost, add another node and use `rsqld remove`"
 			if v.tolerates() < 0 || v.lacksFormerMajority() { // no change of the members can begin
 				remedy = "start it, or check its UDP port"
