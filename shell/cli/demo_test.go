@@ -190,6 +190,28 @@ func TestDemoWaits(t *testing.T) {
 	}
 }
 
+// A demo whose input is an open, silent pipe prints its addresses, and a signal ends it.
+func TestDemoWithSilentInput(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, f := newDemo()
+		stdin, more := io.Pipe()
+		defer more.Close()
+		w.Stdin = stdin
+		code := w.background()
+		time.Sleep(demoSilence)
+		synctest.Wait()
+		mustContain(t, w.err.String(), "--cred demo.pem")
+		if w.out.String() != "" {
+			t.Errorf("the output for rows has %q", w.out.String())
+		}
+		w.signal(syscall.SIGTERM) <- syscall.SIGTERM
+		if got := <-code; got != 0 {
+			t.Errorf("it ends with %d", got)
+		}
+		f.gone(t)
+	})
+}
+
 // TestDemoInterrupted proves that a signal ends a demo that is still starting.
 func TestDemoInterrupted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
