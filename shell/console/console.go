@@ -4,12 +4,14 @@ import (
 	"embed"
 	"io/fs"
 	"net/http"
+
+	"github.com/klauspost/compress/gzhttp"
 )
 
 //go:embed page
 var files embed.FS
 
-// Handler serves the page at / and its files below /console/.
+// Handler serves the page at / and its files below /console/, compressed if the client accepts that.
 func Handler() http.Handler {
 	page, err := fs.Sub(files, "page")
 	if err != nil {
@@ -19,5 +21,5 @@ func Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /{$}", server)
 	mux.Handle("GET /console/", http.StripPrefix("/console", server))
-	return mux
+	return gzhttp.GzipHandler(mux)
 }

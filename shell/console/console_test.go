@@ -25,7 +25,15 @@ func TestFiles(t *testing.T) {
 			return err
 		}
 		text, err := fs.ReadFile(files, name)
-		bytes += len(text)
+		path := strings.NewReplacer("page/index.html", "/", "page/", "/console/").Replace(name)
+		request := httptest.NewRequest("GET", path, nil)
+		request.Header.Set("Accept-Encoding", "gzip")
+		download := httptest.NewRecorder()
+		Handler().ServeHTTP(download, request)
+		if download.Code != http.StatusOK {
+			t.Errorf("%s: %d", name, download.Code)
+		}
+		bytes += download.Body.Len()
 		if found := foreign.FindString(strings.ReplaceAll(string(text), "http://www.w3.org/2000/svg", "")); found != "" {
 			t.Errorf("%s contains %s", name, found)
 		}
