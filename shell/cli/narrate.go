@@ -30,6 +30,8 @@ type narrator struct {
 	cluster demoCluster
 	out     io.Writer
 	width   int // of the terminal in columns; 0: no limit
+	// onPage reports that the reader uses the web console, which does not have the commands of the shell.
+	onPage bool
 }
 
 // run executes a .demo command and describes the reaction of the cluster.
@@ -171,8 +173,13 @@ func (n *narrator) succession(ctx context.Context, begun time.Time, before int, 
 }
 
 func (n *narrator) noLeader() {
-	n.say("there is no leader without a majority of the voters. Writes are refused after %d ms. Reads at .level local work.",
-		(db.DefaultNoLeaderWait * n.electionTimeout() / replica.DefaultElectionTimeout).Milliseconds())
+	level := ".level"
+	if n.onPage {
+		level = "level"
+	}
+	n.say("there is no leader without a majority of the voters. Writes are refused after %d ms. "+
+		"Reads at %s local work.",
+		(db.DefaultNoLeaderWait * n.electionTimeout() / replica.DefaultElectionTimeout).Milliseconds(), level)
 }
 
 func (n *narrator) restart(ctx context.Context, i int) error {
@@ -211,7 +218,9 @@ func (n *narrator) partition(ctx context.Context, texts []string) error {
 	n.say("the network is partitioned: %s. Only the side with a majority of the %d voters can commit entries. "+
 		"A leader on another side steps down.",
 		strings.Join(texts, " | "), term.Voters)
-	defer n.suggestMinority(ctx, groups, term.Voters)
+	if !n.onPage {
+		defer n.suggestMinority(ctx, groups, term.Voters)
+	}
 	for _, group := range groups {
 		for _, i := range group {
 			if i == before && n.votes(group...) > term.Voters/2 {

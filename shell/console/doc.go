@@ -9,6 +9,11 @@
 // `make test-page` checks all modules with TypeScript. Those that begin with @ts-check have their types in comments,
 // and pass its strict checks.
 //
+// # What a tab keeps
+//
+// The tab's storage holds the token, the sessions and the user's work (kept.js). Another token empties it and loads the
+// page again, so that no module has to forget anything itself. Only the switch read-only and the level remain.
+//
 // # Editing rows
 //
 // A numeric column accepts only numbers unless the user chooses another kind. In a column without a type, codes such as

@@ -205,6 +205,35 @@ func (b *browser) export(within, format string) string {
 	return ""
 }
 
+// view opens the view sql, data, activity or overview.
+func (b *browser) view(name string) {
+	b.Helper()
+	evaluate[string](b, `location.hash = `+js(name))
+	b.until(`document.body.dataset.view === ` + js(name))
+}
+
+// holds compares the value of an input.
+func (b *browser) holds(selector, want string) {
+	b.Helper()
+	b.expect(selector, evaluate[string](b, `document.querySelector(`+js(selector)+`).value`), want)
+}
+
+// clickAndLoad clicks a button with which the page loads itself again, and waits for the new page.
+func (b *browser) clickAndLoad(selector string) {
+	b.Helper()
+	evaluate[bool](b, "window.isFormer = true")
+	b.click(selector)
+	loaded := chromedp.Evaluate[bool](`!window.isFormer && document.readyState === "complete"`)
+	var err error // there is nothing to evaluate between the two pages
+	for began := time.Now(); time.Since(began) < patience; time.Sleep(20 * time.Millisecond) {
+		var done bool
+		if done, err = chromedp.Run(b.ctx, loaded); done {
+			return
+		}
+	}
+	b.Fatalf("the page was not loaded again (%v)", err)
+}
+
 // run types a text into the editor and executes it.
 func (b *browser) run(sql string) {
 	b.Helper()

@@ -1,5 +1,5 @@
 // TypeScript does not read index.html, so it does not know the kind of an element. The modules without @ts-check have no
-// casts for that. For them, every element may have the members of inputs, dialogs and links that they use.
+// casts for that. For them, every element may have the members of inputs and links that they use.
 
 interface EventTarget {
   value?: any;
@@ -11,12 +11,5 @@ interface Element {
 }
 
 interface HTMLElement {
-  checked?: boolean;
   disabled?: boolean;
-  selectionStart?: number;
-  selectionEnd?: number;
-  setRangeText?: HTMLTextAreaElement["setRangeText"];
-  open?: boolean;
-  showModal?(): void;
-  close?(): void;
 }

@@ -64,6 +64,44 @@ func TestEditorStopsAtError(t *testing.T) {
 	b.shows("#results td", "kept")
 }
 
+// Explain executes nothing, and every statement has an answer that says what has happened.
+func TestExplain(t *testing.T) {
+	n := startNode(t)
+	n.sql("create table parent(id integer primary key); create table child(id references parent)")
+	b := n.signIn("write")
+	for _, sql := range []string{
+		"pragma foreign_keys=off;", "-- load\npragma foreign_keys=off; insert into child values(1)",
+		"create table t(a)",
+	} {
+		b.enter("#text", 0, sql)
+		b.click("#explain")
+		b.shows("#results", "This statement has no query plan. It was not executed.")
+		b.until(`!document.querySelector("#run").disabled`)
+		b.answers("insert into child values(1)", "FOREIGN KEY constraint failed")
+	}
+	b.run("update child set id = 2")
+	b.shows("#results .done", "0 rows changed.")
+	for _, sql := range []string{"begin", "create table later(a)", "commit"} {
+		b.answers(sql, "")
+	}
+	b.shows("#tables", "later")
+}
+
+// A text uses the free room, and each value can be seen whole.
+func TestWholeValues(t *testing.T) {
+	b := startNode(t).signIn("read")
+	b.view("sql")
+	const isCut = `[...document.querySelectorAll("#results td")].some((e) => e.scrollWidth > e.clientWidth)`
+	b.run("select printf('%.120c', 'x')")
+	b.until("!" + isCut)
+	b.run("select printf('%.900c', 'x') as long, zeroblob(300) as bytes, 12345 as number")
+	b.until(isCut)
+	b.click("#results .whole input")
+	b.shows("#results td.blob", "x'"+strings.Repeat("00", 300)+"'")
+	b.until("!" + isCut)
+	b.inspect("whole")
+}
+
 // checkFormats proves that no text becomes a formula in a CSV file, and that both formats keep all values apart.
 func checkFormats(b *browser) {
 	b.Helper()

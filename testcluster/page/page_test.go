@@ -48,17 +48,42 @@ func unreachable(name string) string {
 	return `[...document.querySelectorAll(".node.unreachable .name")].some((e) => e.textContent === ` + js(name) + `)`
 }
 
+// demo executes a command of the demo, which is given as an array of JavaScript.
+func (b *browser) demo(command string) {
+	b.Helper()
+	evaluate[string](b, `import("/console/demo.js").then((demo) => demo.command(`+command+`))`)
+}
+
+// The box of a node follows its state, and stays within the window.
+func TestDetails(t *testing.T) {
+	b, _, _ := killLeader(t)
+	b.shows("#details button", "Restart")
+	b.shows("#details .lost", "cannot be reached")
+	b.look(800, 480, "light")
+	b.click("#details button")
+	b.shows("#details dl", "follower")
+	b.click("#details button:nth-child(2)")
+	b.shows("#details [role=status]", "partitioned")
+	b.until(`((box) => box.top >= 0 && box.bottom <= innerHeight && box.right <= innerWidth)(
+		document.querySelector("#details").getBoundingClientRect())`)
+	text := evaluate[string](b, `document.querySelector("#details").textContent`)
+	if strings.Contains(text, ".connect") {
+		t.Errorf("the page advises a command of the shell: %s", text)
+	}
+	b.inspect("details")
+}
+
 // A killed leader is visible, and so is the next one. A partition appears as a line.
 func TestFailover(t *testing.T) {
 	b, old, _ := killLeader(t)
 	b.until(`document.querySelector("#sentences").textContent.includes("has the votes of a majority")`)
 	b.until(`document.querySelector("#problems code")?.textContent.startsWith("rsqld remove")`)
 	b.checkAccessibility("after a failover")
-	evaluate[string](b, `import("/console/demo.js").then((demo) => demo.command(["restart", "`+old+`"]))`)
+	b.demo(`["restart", ` + js(old) + `]`)
 	b.until(`document.querySelectorAll(".node.follower").length === 2`)
-	evaluate[string](b, `import("/console/demo.js").then((demo) => demo.command(["partition", "n1", "n2,n3"]))`)
+	b.demo(`["partition", "n1", "n2,n3"]`)
 	b.until(`document.querySelectorAll("#picture .cuts line").length === 2`)
-	evaluate[string](b, `import("/console/demo.js").then((demo) => demo.command(["heal"]))`)
+	b.demo(`["heal"]`)
 	b.until(`document.querySelectorAll("#picture .cuts line").length === 0`)
 	// The slider shows the past.
 	evaluate[bool](b, `[...document.querySelectorAll("#sentences li")]
@@ -76,6 +101,10 @@ func TestLessons(t *testing.T) {
 	b.do(chromedp.Navigate(url))
 	b.until(`document.querySelector(".node.leader")`)
 	for i := range 6 {
+		if i == 2 { // the lesson must first restart this node
+			b.demo(`["kill", document.querySelector(".node.follower .name").textContent]`)
+			b.until(`document.querySelector(".node.unreachable")`)
+		}
 		evaluate[bool](b, `document.querySelectorAll(".choices button")[`+string(rune('0'+i))+`].click(), true`)
 		// A step can end by itself while it has a button, so only the last line shows that the lesson is complete.
 		const complete = `document.querySelector(".complete")`
@@ -83,7 +112,18 @@ func TestLessons(t *testing.T) {
 		for !evaluate[bool](b, button+`?.click(), Boolean(`+complete+`)`) {
 			b.until(complete + " || " + button)
 		}
-		if i == 3 { // the learner answers reads
+		switch i {
+		case 1: // no delay remains: the lesson has given each message 250 ms, which a link shows until it is removed
+			b.until(`[...document.querySelectorAll("#picture .links text")]
+				.filter((e) => /^\d\d?\.\d+ ms/.test(e.textContent)).length === 2`)
+		case 2:
+			b.shows(".exchange .failed", "refuses")
+			b.shows("#lessons", "answers at level local: written before the partition")
+			b.answers("select count(*) from lesson where text like '%minority'", "0")
+			b.look(1366, 768, "light")
+			evaluate[bool](b, `document.querySelector("#lessons").scrollIntoView(), true`)
+			b.inspect("partition")
+		case 3: // the learner answers reads
 			b.until(`parseInt(document.querySelector(".node.learner .reads")?.textContent) > 0`)
 		}
 		t.Logf("lesson %d is complete", i+1)

@@ -3,6 +3,7 @@
 
 import { database, request } from "./api.js";
 import { byId, fill, html, set, tableLink, write } from "./dom.js";
+import { refill } from "./focus.js";
 import { Grid } from "./grid.js";
 import { failure } from "./results.js";
 import { definitions, describe, entries, sizes } from "./schema.js";
@@ -38,14 +39,17 @@ export async function show(name) {
     if (own !== turn) return;
     place.dataset.name = table.name;
     if (open?.description !== description) {
-      const grid = new Grid(table, user.role !== "read", (rows) => label(table, rows.toLocaleString("en")));
+      const counted = (/** @type {number} */ rows) => label(table, rows.toLocaleString("en"));
+      const grid = new Grid(table, user.role !== "read", counted, () => show(place.dataset.name));
       replace(panel(table, grid));
       open = { grid, description };
     }
     await open.grid.refresh();
   } catch (error) {
     const created = entry && (await definitions(entry.name).catch(() => undefined)); // it explains a view that refers to a dropped table
-    if (own === turn) replace(failure(/** @type {Error} */ (error)), created && source(created));
+    const again = html("button", { id: "refresh", type: "button", onclick: () => show(name) }, "Refresh");
+    if (own !== turn) return;
+    replace(html("div", { class: "tools" }, again), failure(/** @type {Error} */ (error)), created && source(created));
   }
 }
 
@@ -53,7 +57,7 @@ export async function show(name) {
 function replace(...content) {
   open?.grid.close();
   open = undefined;
-  fill(byId("table"), content);
+  refill(byId("table"), content);
 }
 
 /** @type {Map<string, HTMLElement>} the place for the number of rows of each table */
@@ -68,9 +72,9 @@ function label({ name, kind }, rows) {
 /** @param {Entry[]} all @param {Entry} [current] */
 async function list(all, current) {
   const own = (labels = new Map(all.map((e) => [e.name, html("span", { class: "quiet" }, e.kind === "table" ? "" : e.kind)])));
-  fill(byId("catalog"), all.map((entry) => {
+  refill(byId("catalog"), all.map((entry) => {
     const link = tableLink(entry.name);
-    set(link, { "aria-current": entry === current && "page", title: entry.name });
+    set(link, { "aria-current": entry === current && "page", title: entry.name, "data-focus": entry.name });
     return html("li", {}, link, own.get(entry.name));
   }));
   byId("catalog").querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "nearest" });

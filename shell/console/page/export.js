@@ -2,6 +2,7 @@
 // Files of rows: CSV for spreadsheets, and JSON for programs.
 
 import { count, html, write } from "./dom.js";
+import { regain } from "./focus.js";
 import { hexOf, show } from "./value.js";
 
 /** @import { Value } from "./value.js" */
@@ -91,6 +92,7 @@ export function exporter(name, source) {
   }
   /** @param {string} ending */
   async function save(ending) {
+    const focused = buttons.find((button) => button === document.activeElement);
     running = new AbortController();
     report(true, "Exporting …");
     try {
@@ -102,6 +104,7 @@ export function exporter(name, source) {
     } catch (error) {
       report(false, `Nothing was exported: ${running.signal.aborted ? "the export was stopped" : /** @type {Error} */ (error).message.replace(/\.$/, "")}.`, "failed");
     }
+    if (focused) regain(focused);
   }
   return html("span", { class: "export" }, status, stop, buttons);
 }

@@ -3,16 +3,22 @@
 
 import { count, fill, html, set, write } from "./dom.js";
 import { exporter } from "./export.js";
+import { describeFilters } from "./filter.js";
+import { oneStop, refill, regain } from "./focus.js";
+import { keep, kept } from "./kept.js";
 import * as queries from "./queries.js";
 import { failure } from "./results.js";
 import { openRow } from "./row.js";
-import { affinity } from "./schema.js";
+import { affinity, describe } from "./schema.js";
 import { query } from "./statement.js";
 import { show } from "./value.js";
 
 /** @import { Place, Selection } from "./queries.js" */
-/** @import { Column, Table } from "./schema.js" */
+/** @import { Column, Table, Term } from "./schema.js" */
 /** @import { Value } from "./value.js" */
+/**
+ * @typedef {{table: string, key: string, filters: string[][], sort: Term | null, place: Place, offset: number}} Kept
+ */
 
 const pageRows = 100;
 const typingTime = 250; // milliseconds after the last key before a filter applies
@@ -26,6 +32,9 @@ function cell(value, column) {
   const text = value.type === "blob" ? shown.replace(/ \(.*/, "") : long ? `${[...shown].slice(0, -1).join("")}…` : shown;
   return html("td", { class: value.type }, text.replace(/\r\n|[\r\n]/g, "↵"));
 }
+
+/** @param {Table} table */
+const identity = ({ database, name }) => JSON.stringify([database, name]);
 
 /** Grid shows a selection of a table. A page begins after a row of its neighbor, so its cost does not depend on its number. */
 export class Grid {
@@ -44,11 +53,13 @@ export class Grid {
   #typing = 0;
   #mayWrite;
   #counted;
+  #reread;
 
   #headers;
   #body = html("tbody");
   #scroll;
   #notice = html("div", { class: "notice" });
+  #meaning = html("span", { id: "meaning", role: "status" });
   #range = html("span", { id: "range", role: "status" });
   #buttons = {
     first: this.#button("first", "«", () => this.#load({}, 0)),
@@ -57,17 +68,24 @@ export class Grid {
     last: this.#button("last", "»", () => this.#last()),
   };
 
-  /** @param {Table} table @param {boolean} mayWrite @param {(rows: number) => void} counted receives the number of rows of the whole table */
-  constructor(table, mayWrite, counted) {
+  /**
+   * @param {Table} table @param {boolean} mayWrite
+   * @param {(rows: number) => void} counted receives the number of rows of the whole table
+   * @param {() => Promise<void>} reread reads the structure again, and refreshes or replaces the grid
+   */
+  constructor(table, mayWrite, counted, reread) {
     this.#selection = { table, filters: new Map(), sort: null };
     this.#mayWrite = mayWrite && table.key.length > 0;
     this.#counted = counted;
+    this.#reread = reread;
+    this.#restore();
+    oneStop(this.#body);
     this.#headers = table.columns.map((column) => html("th", { scope: "col", class: affinity(column) === "number" ? "number" : null },
       html("button", { type: "button", title: "Sort", onclick: () => this.#sort(column) }, column.name || '""')));
     const filters = table.columns.map((column) => {
       const input = html("input", {
         type: "search", size: 1, placeholder: "filter", title: filterHelp, "aria-label": `Filter ${column.name}`, autocapitalize: "off", spellcheck: "false",
-        oninput: () => this.#filter(column, input.value.trim()),
+        value: this.#selection.filters.get(column), oninput: () => this.#filter(column, input.value.trim()),
       });
       return html("td", {}, input);
     });
@@ -77,10 +95,11 @@ export class Grid {
     this.element = html("div", { class: "rows" },
       html("div", { class: "tools" },
         this.#mayWrite && html("button", { id: "add", type: "button", class: "primary", onclick: () => this.#open(null) }, "Add row"),
-        html("button", { id: "refresh", type: "button", onclick: () => this.refresh() }, "Refresh"),
-        exporter(table.name, async (receive, signal) => (await query(queries.all(this.#selection), { receive, signal })).columns)),
+        html("button", { id: "refresh", type: "button", onclick: reread }, "Refresh"), this.#meaning,
+        exporter(table.name, (receive, signal) => this.#export(receive, signal))),
       this.#notice, this.#scroll,
       html("div", { class: "foot" }, this.#range, html("span", { class: "help" }, `Filters: ${filterHelp}`), html("span", { class: "pages" }, Object.values(this.#buttons))));
+    this.#markOrder();
   }
 
   /** refresh reads the page again. */
@@ -94,6 +113,39 @@ export class Grid {
     clearTimeout(this.#typing);
     this.#reading.abort();
     this.#counting.abort();
+  }
+
+  /** #keep stores the selection and the page for the next grid of this table, after a reload or a new structure. */
+  #keep() {
+    const { table, filters, sort } = this.#selection;
+    keep("grid", {
+      table: identity(table), key: JSON.stringify(table.key), sort, place: this.#place, offset: this.#offset,
+      filters: [...filters].map(([column, typed]) => [column.name, typed]),
+    });
+  }
+
+  /** #restore continues what #keep has stored, as far as the table still has the columns. */
+  #restore() {
+    /** @type {Kept | undefined} */
+    const before = kept("grid");
+    const { table, filters } = this.#selection;
+    if (before?.table !== identity(table)) return;
+    const find = (/** @type {string} */ name) => table.columns.find((column) => column.name === name);
+    for (const [name, typed] of before.filters) {
+      const column = find(name);
+      if (column) filters.set(column, typed);
+    }
+    if (before.sort && !find(before.sort.name)) return;
+    this.#selection.sort = before.sort;
+    if (filters.size < before.filters.length || before.key !== JSON.stringify(table.key)) return;
+    this.#place = before.place;
+    this.#offset = before.offset;
+  }
+
+  /** @type {import("./export.js").Source} */
+  async #export(receive, signal) {
+    const table = await describe(this.#selection.table); // its key may have another name by now
+    return (await query(queries.all({ ...this.#selection, table }), { receive, signal })).columns;
   }
 
   /** @param {string} name @param {string} sign @param {() => void} onclick */
@@ -121,10 +173,16 @@ export class Grid {
   /** #sort changes between ascending, descending and the order of the table. @param {Column} column */
   #sort({ name }) {
     const old = this.#selection.sort, same = old?.name === name;
-    const sort = (this.#selection.sort = same && old.descending ? null : { name, descending: same });
-    this.#selection.table.columns.forEach((c, i) => set(this.#headers[i], { "aria-sort": c.name === sort?.name && (sort.descending ? "descending" : "ascending") }));
+    this.#selection.sort = same && old.descending ? null : { name, descending: same };
+    this.#markOrder();
     this.#leave();
     this.#load({}, 0);
+  }
+
+  #markOrder() {
+    const { table, sort } = this.#selection;
+    const direction = sort?.descending ? "descending" : "ascending";
+    table.columns.forEach(({ name }, i) => set(this.#headers[i], { "aria-sort": name === sort?.name && direction }));
   }
 
   /** @param {boolean} backward */
@@ -155,12 +213,12 @@ export class Grid {
       this.#offset = place.backward ? Math.max(1, offset) : offset; // others may have added rows before the page
       this.#more = place.backward ? Boolean(place.after) : beyond;
       this.#keys = rows.map((row) => row.slice(columns.length).map(queries.decode));
-      fill(this.#body, rows.map((row, i) => this.#row(row.slice(0, columns.length), this.#keys[i])));
+      refill(this.#body, rows.map((row, i) => this.#row(row.slice(0, columns.length), this.#keys[i], i)));
       fill(this.#notice);
     } catch (error) {
       if (signal.aborted) return;
       this.#leave();
-      fill(this.#body);
+      refill(this.#body);
       fill(this.#notice, failure(/** @type {Error} */ (error)));
     }
     set(this.#scroll, { "aria-busy": false });
@@ -185,24 +243,30 @@ export class Grid {
     const range = `${(this.#offset + 1).toLocaleString("en")}–${(this.#offset + shown).toLocaleString("en")}`;
     const none = this.#scroll.ariaBusy ? "Reading …" : this.#notice.querySelector(".error") ? "" : this.#selection.filters.size ? "No row matches the filters." : "There are no rows.";
     write(this.#range, !shown ? none : total === undefined ? `Rows ${range}` : `${range} of ${count(total, "row")}`);
+    write(this.#meaning, describeFilters(this.#selection.filters));
+    const isTurning = Object.values(this.#buttons).some((button) => button === document.activeElement);
     first.disabled = previous.disabled = this.#offset === 0;
     next.disabled = !this.#more;
     last.disabled = !this.#more || total === undefined;
+    if (isTurning) regain([next, previous].find((button) => !button.disabled) ?? this.#scroll);
+    this.#keep();
   }
 
-  /** @param {Value[]} values @param {Value[]} order */
-  #row(values, order) {
+  /** @param {Value[]} values @param {Value[]} order @param {number} index */
+  #row(values, order, index) {
     const cells = values.map((value, i) => cell(value, this.#selection.table.columns[i]));
     if (!order.length) return html("tr", {}, cells);
     const open = () => this.#open(order.slice(-this.#selection.table.key.length));
-    return html("tr", { ondblclick: open }, html("td", { class: "open" }, html("button", { type: "button", onclick: open }, this.#mayWrite ? "Edit" : "Open")), cells);
+    const attributes = { type: "button", tabindex: index ? -1 : 0, "data-focus": index, onclick: open };
+    const button = html("button", attributes, this.#mayWrite ? "Edit" : "Open");
+    return html("tr", { ondblclick: open }, html("td", { class: "open" }, button), cells);
   }
 
   /** @param {Value[] | null} key */
   async #open(key) {
     const done = await openRow(this.#selection.table, key, this.#mayWrite);
     if (!done) return;
-    await this.refresh();
-    this.#notice.append(done);
+    await this.#reread();
+    document.querySelector(".rows > .notice")?.append(done); // it may belong to a new grid
   }
 }

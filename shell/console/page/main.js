@@ -1,17 +1,19 @@
 // The page: it connects the stream of states with the parts that show them.
 
-import { database, setDatabase, setToken, token, watch } from "./api.js";
+import * as account from "./account.js";
+import { database, token, watch } from "./api.js";
 import * as databases from "./databases.js";
 import * as demo from "./demo.js";
-import { byId, count, duration, fill, html, set, size, write } from "./dom.js";
+import * as details from "./details.js";
+import { byId, count, duration, fill, html, set, write } from "./dom.js";
 import * as events from "./events.js";
 import { Refused } from "./http.js";
 import * as log from "./log.js";
 import * as picture from "./picture.js";
 import * as problems from "./problems.js";
 import * as sql from "./sql.js";
-import { States, configuration, describe, groups, leader } from "./state.js";
-import * as tab from "./tab.js";
+import { States, configuration, groups, leader } from "./state.js";
+import * as switches from "./switches.js";
 
 const retryTime = 300; // milliseconds between two attempts to connect
 const silentSeconds = 3; // a node reports twice a second
@@ -32,7 +34,8 @@ function draw() {
     scheduled = false;
     const past = events.time(), state = past === null ? states.current : states.at(past);
     if (!state) return;
-    picture.draw(state, drawn && state.t > drawn.t ? drawn : undefined, showDetails);
+    picture.draw(state, drawn && state.t > drawn.t ? drawn : undefined, (id, disc) => details.open(drawn, id, disc));
+    details.draw(state);
     log.draw(state);
     events.draw(states);
     if (connection) summarize(state);
@@ -59,25 +62,6 @@ function summarize(state) {
   const list = byId("figures");
   if (!list.childElementCount) list.append(...Object.keys(figures).map((name) => html("div", {}, html("dt", {}, name), html("dd"))));
   Object.values(figures).forEach((value, i) => write(list.children[i].lastChild, value));
-}
-
-/** showDetails opens what is known about a node beside its disc. */
-function showDetails(id, disc) {
-  const member = describe(drawn, drawn.members.find((m) => m.id === id)), r = member.report, box = byId("details");
-  const rows = r && !member.lost ? {
-    role: `${r.role}, term ${r.term}`, address: r.address, version: r.version, applied: `entry ${r.applied}`, "election timeout": `${r.timeout} ms`,
-    "database files": size(r.database), log: size(r.log), "free on disk": r.free ? size(r.free) : "unknown", ...(r.reads !== undefined && { reads: `${r.reads}/s` }),
-    "consistency check": r.compared ? `${new Date(r.compared).toLocaleString()}: ${r.comparison}` : "none yet",
-  } : { address: member.address };
-  fill(box,
-    html("h3", {}, member.name), member.lost && html("p", { class: "lost" }, member.lost), html("dl", {}, Object.entries(rows).map(([name, value]) => [html("dt", {}, name), html("dd", {}, value)])),
-    r?.http && r.http !== location.origin && html("a", { href: `${r.http}/${location.search}`, rel: "noreferrer" }, "Open the page of this node"),
-    demo.isDemo() && demo.actions(member));
-  box.showPopover();
-  const at = disc.getBoundingClientRect(), own = box.getBoundingClientRect(), margin = 8;
-  box.style.left = `${Math.max(margin, Math.min(at.right + margin, innerWidth - own.width - margin))}px`;
-  box.style.top = `${Math.max(margin, Math.min(at.top, innerHeight - own.height - margin))}px`;
-  box.focus();
 }
 
 /** follow opens the view and reads the stream, and connects again after an error. A bound user has no stream. */
@@ -110,7 +94,7 @@ async function follow() {
       endFirstWait();
       connection?.abort();
       connection = undefined;
-      if (error instanceof Refused && (error.status === 401 || error.status === 403)) return signIn(error.message);
+      if (error instanceof Refused && (error.status === 401 || error.status === 403)) return account.ask(error.message);
       const pages = Object.values(states.current?.nodes ?? {}).filter((r) => r.http && r.http !== location.origin);
       fill(byId("summary"), "No connection with this node. ", pages.map((r) => [html("a", { href: `${r.http}/${location.search}` }, `Open ${r.name}`), " "]));
       byId("summary").className = "bad";
@@ -122,34 +106,11 @@ async function follow() {
   }
 }
 
-function signIn(refusal) {
-  write(byId("refusal"), refusal ?? "");
-  write(byId("summary"), "Not signed in");
-  if (!byId("login").open) byId("login").showModal();
-}
-
-byId("credential").addEventListener("submit", (event) => {
-  event.preventDefault();
-  setToken(byId("token").value.trim());
-  byId("token").value = "";
-  byId("login").close();
-  begin();
-});
-byId("login").addEventListener("cancel", (event) => event.preventDefault());
-
-function account() {
-  const leave = () => tab.end().finally(() => {
-    setToken(null);
-    setDatabase("default");
-    location.reload();
-  });
-  byId("account").replaceChildren(html("span", {}, location.host), html("button", { type: "button", onclick: leave }, "Sign out"));
-}
-
 /** navigate shows the view that the address names: none, #sql, #activity, #data or #data/TABLE. */
 async function navigate() {
   const [, view = databases.isBound() ? "sql" : "overview", table] = location.hash.match(/^#(sql|data|activity)(?:\/(.*))?$/) ?? [];
   document.body.dataset.view = view;
+  switches.showIn(view);
   for (const link of byId("views").children) set(link, { "aria-current": link.hash === `#${view}` && "page" });
   if (!token()) return;
   databases.refresh();
@@ -164,9 +125,9 @@ addEventListener("newdatabase", navigate);
 async function begin() {
   if (!token()) {
     navigate();
-    return signIn();
+    return account.ask();
   }
-  account();
+  account.show();
   follow();
 }
 
@@ -175,10 +136,11 @@ databases.start((chosen) => {
   if (chosen && location.hash.startsWith("#data/")) history.replaceState(null, "", "#data"); // the table belongs to the other database
   navigate();
 });
+account.start(begin);
 events.start(states, draw);
 sql.start({ state: () => states.current, replay: (path) => drawn && picture.trace(path, states.current) });
 let refused;
 await demo.login().catch((error) => (refused = error.message));
 if (demo.isDemo()) demo.start(states, sql.type);
-if (refused) signIn(refused);
+if (refused) account.ask(refused);
 else begin();

@@ -1,8 +1,9 @@
 // @ts-check
 // The statements with which the page reads and changes a table. Names are quoted, and values are bound.
 
+import { parseFilter } from "./filter.js";
 import { affinity, quote } from "./schema.js";
-import { parseBlob, parseNumber, realText, text, textOfHex } from "./value.js";
+import { parseNumber, realText, text, textOfHex } from "./value.js";
 
 /** @import { Column, Table, Term } from "./schema.js" */
 /** @import { Statement } from "./statement.js" */
@@ -54,20 +55,18 @@ export function decode(value) {
   return value.value.startsWith("#") ? { type: "large", bytes: Number(value.value.slice(1)) } : textOfHex(value.value);
 }
 
-/** condition returns the SQL for what the user has typed below the name of a column. @param {Column} column @param {string} typed @param {Bind} bind */
-function condition(column, typed, bind) {
-  if (/^(not )?null$/i.test(typed)) return `${field(column)} IS ${typed.toUpperCase()}`;
-  const [, operator, rest] = /** @type {RegExpMatchArray} */ (typed.match(/^(<=|>=|<>|!=|=|<|>)?\s*(.*)$/s));
-  const quoted = rest.match(/^'(.*)'$/s)?.[1].replaceAll("''", "'"), hex = rest.match(/^x'(.*)'$/i)?.[1];
-  const value = (hex !== undefined && parseBlob(hex)) || (affinity(column) !== "text" && parseNumber(rest)) || text(quoted ?? rest);
-  if (/^[<>]=?$/.test(operator) && affinity(column) === "any" && parseNumber(quoted ?? rest)) {
+/** condition returns the SQL of a filter. @param {Column} column @param {string} input @param {Bind} bind */
+function condition(column, input, bind) {
+  const { operator, value, typed } = parseFilter(column, input);
+  const of = field(column);
+  if (value.type === "null") return `${of} ${operator} NULL`;
+  if (operator === "contains") return `${of} LIKE ${bind(text(`%${typed.replace(/[\\%_]/g, "\\$&")}%`))} ESCAPE '\\'`;
+  if (/^[<>]=?$/.test(operator) && affinity(column) === "any" && parseNumber(typed)) {
     // In SQLite every text is greater than every number, also a date than its next year. The + keeps the column from converting the text.
-    const of = field(column);
-    return `iif(typeof(${of}) = 'text' AND ${of} GLOB '[0-9]*', +${of} ${operator} ${bind(text(quoted ?? rest))}, ${of} ${operator} ${bind(value)})`;
+    const asText = `+${of} ${operator} ${bind(text(typed))}`;
+    return `iif(typeof(${of}) = 'text' AND ${of} GLOB '[0-9]*', ${asText}, ${of} ${operator} ${bind(value)})`;
   }
-  if (operator) return `${field(column)} ${operator === "!=" || operator === "<>" ? "IS NOT" : operator} ${bind(value)}`;
-  if (value.type === "blob" || (value.type !== "text" && affinity(column) === "number")) return `${field(column)} = ${bind(value)}`;
-  return `${field(column)} LIKE ${bind(text(`%${(quoted ?? rest).replace(/[\\%_]/g, "\\$&")}%`))} ESCAPE '\\'`;
+  return `${of} ${operator} ${bind(value)}`;
 }
 
 /** @param {Selection} selection @param {Bind} bind */
@@ -109,9 +108,9 @@ export function page(selection, { after, backward, skip = 0 }, limit) {
   });
 }
 
-/** all selects the complete rows of a selection. @param {Selection} selection */
+/** all selects the rows of a selection, with the columns that the table has by then. @param {Selection} selection */
 export const all = (selection) => statement((bind) =>
-  `SELECT ${selection.table.columns.map((c) => `${field(c)} AS ${quote(c.name)}`).join(", ")} FROM ${quote(selection.table.name)} t${where(conditions(selection, bind))}${orderBy(order(selection))}`);
+  `SELECT t.* FROM ${quote(selection.table.name)} t${where(conditions(selection, bind))}${orderBy(order(selection))}`);
 
 /** @param {Selection} selection */
 export const count = (selection) => statement((bind) => `SELECT count(*) FROM ${quote(selection.table.name)} t${where(conditions(selection, bind))}`);

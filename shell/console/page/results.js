@@ -3,7 +3,7 @@
 import { count, duration, fill, html, set } from "./dom.js";
 import { exporter } from "./export.js";
 import { hint } from "./hints.js";
-import { compare, isNumber, show } from "./value.js";
+import { compare, hexOf, isNumber, show } from "./value.js";
 
 const shownRows = 500;
 
@@ -14,7 +14,12 @@ const shownRows = 500;
 export function table(result, again) {
   const body = html("tbody"), notice = html("div", { class: "notice" });
   let rows = result.rows, order = "";
-  const draw = () => fill(body, rows.slice(0, shownRows).map((row) => html("tr", {}, row.map((v, i) => html("td", { class: v.type }, show(v, result.types[i]))))));
+  const whole = html("input", { type: "checkbox", onchange: () => draw() });
+  /** @param {import("./value.js").Value} v @param {number} column */
+  const cell = (v, column) => html("td", { class: v.type },
+    whole.checked && v.type === "blob" ? `x'${hexOf(v.base64)}'` : show(v, result.types[column]));
+  const draw = () => fill(body, rows.slice(0, shownRows).map((row) => html("tr", {}, row.map(cell))));
+  body.style.setProperty("--columns", String(result.columns.length));
   const sort = async (column) => {
     const down = headers[column].getAttribute("aria-sort") === "ascending", wanted = `ORDER BY ${column + 1}${down ? " DESC" : ""}`;
     try {
@@ -39,11 +44,14 @@ export function table(result, again) {
   const amount = result.cut ? `More than ${count(rows.length, "row")}` : `${count(rows.length, "row")} in ${duration((result.ended - result.began) * 1000)}`;
   return html("div", { class: "result" },
     html("div", { class: "scroll", tabindex: 0, role: "region", "aria-label": "Rows" }, html("table", {}, html("thead", {}, html("tr", {}, headers)), body)),
-    html("p", { class: "foot" }, amount + (rows.length > shownRows ? `. The first ${shownRows} are shown; sorting and export use all.` : ""), exporter("result", source)), notice);
+    html("p", { class: "foot" },
+      amount + (rows.length > shownRows ? `. The first ${shownRows} are shown; sorting and export use all.` : ""),
+      html("label", { class: "whole" }, whole, " whole values"), exporter("result", source)), notice);
 }
 
 /** plan returns the rows of EXPLAIN QUERY PLAN as a tree. */
 export function plan({ rows }) {
+  if (!rows.length) return html("p", { class: "quiet" }, "This statement has no query plan. It was not executed.");
   const lists = { 0: html("ul", { class: "plan" }) };
   for (const [id, parent, , detail] of rows) {
     const list = html("ul");

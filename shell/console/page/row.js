@@ -3,9 +3,11 @@
 
 import { fill, html, write } from "./dom.js";
 import { Field } from "./field.js";
+import { regain } from "./focus.js";
 import * as queries from "./queries.js";
 import { failure } from "./results.js";
 import { query } from "./statement.js";
+import { obstacle } from "./tab.js";
 import { literal } from "./value.js";
 import { colored } from "./words.js";
 
@@ -64,6 +66,9 @@ class Form {
   constructor(table, key, mayWrite) {
     this.#table = table;
     this.#key = key;
+    const why = mayWrite && obstacle();
+    if (why) fill(this.#notice, html("p", { id: "obstacle", class: "failed", role: "alert" }, why));
+    mayWrite &&= !why;
     this.#mayWrite = mayWrite;
     const submit = (/** @type {Event} */ event) => {
       event.preventDefault();
@@ -155,6 +160,7 @@ class Form {
     this.#close.disabled = this.#list.inert = true;
     this.#preview(this.#deleting);
     try {
+      if (obstacle()) throw new Error(obstacle()); // a script of the editor may have begun a transaction meanwhile
       const { changed } = await query(statement, { database: this.#table.database, readOnly: false });
       if (changed) {
         this.outcome = html("details", {}, html("summary", { class: "done" }, `The row was ${this.#deleting ? "deleted" : this.#key ? "changed" : "added"}.`), listing(statement));
@@ -167,6 +173,7 @@ class Form {
     }
     this.#close.disabled = this.#list.inert = false;
     this.#preview(this.#deleting);
+    regain(this.#save.disabled ? this.#close : this.#save);
   }
 
   /** #reconcile explains why no row has changed, and takes over what others have written. It reports whether the user can try again. */

@@ -1,7 +1,7 @@
 // A scanner that finds the ends of SQL statements. The node parses them.
 
 const token = /\s+|--[^\n]*|\/\*[^]*?(?:\*\/|$)|'(?:[^']|'')*'?|"(?:[^"]|"")*"?|`(?:[^`]|``)*`?|\[[^\]]*\]?|[\w$\u0080-\uffff]+|[^]/y;
-const trigger = /^CREATE (TEMP |TEMPORARY )?TRIGGER /;
+const trigger = /^(EXPLAIN (QUERY PLAN )?)?CREATE (TEMP |TEMPORARY )?TRIGGER /;
 
 /** tokens returns the parts of a text, including spaces and comments. @param {string} text @returns {string[]} */
 export const tokens = (text) => text.match(new RegExp(token, "g")) ?? [];
@@ -25,7 +25,8 @@ export function split(text) {
       continue;
     }
     if (part === ";") {
-      const inside = trigger.test(`${words.slice(0, 3).join(" ").toUpperCase()} `) && !(words.at(-1)?.toUpperCase() === "END" && words.at(-2) === ";");
+      const inside = trigger.test(`${words.slice(0, 6).join(" ").toUpperCase()} `) &&
+        !(words.at(-1)?.toUpperCase() === "END" && words.at(-2) === ";");
       if (!inside) {
         end(found.index);
         start = token.lastIndex;

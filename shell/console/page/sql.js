@@ -3,35 +3,27 @@
 import { database, request } from "./api.js";
 import { isBound } from "./databases.js";
 import { byId, count, duration, fill, html, set, tableLink, write } from "./dom.js";
+import * as history from "./history.js";
+import { keep, kept } from "./kept.js";
 import { view } from "./path.js";
 import { failure, plan, table } from "./results.js";
 import { columnNames } from "./schema.js";
 import { isQuery, split } from "./split.js";
 import { Failed, took } from "./statement.js";
+import { isReadOnly, level } from "./switches.js";
 import { save, session } from "./tab.js";
 import { colored, keywords } from "./words.js";
 
 const common = "select from where insert into values update set delete create table".split(" "); // they are completed first
 const maxRows = 10000; // of a query. The rows of other statements are all read, because they cannot be executed again.
-const maxHistory = 50;
+const maxUndone = 20_000; // characters that replace can insert as an edit, which takes long for many lines
 const badges = { none: "", open: "transaction open", failed: "transaction failed: run ROLLBACK" };
-const earlier = () => `rsqld-history/${database()}`;
 
-const text = byId("text"), results = byId("results");
+const text = /** @type {HTMLTextAreaElement} */ (byId("text"));
+const results = byId("results");
 let running = null; // the AbortController of the running request
 let names = []; // of tables and columns
 let options; // {state: the current state, replay: shows the way of a write}
-
-const past = () => JSON.parse(sessionStorage.getItem(earlier()) ?? "[]");
-
-function remember(sql) {
-  sessionStorage.setItem(earlier(), JSON.stringify([sql, ...past().filter((s) => s !== sql)].slice(0, maxHistory)));
-  fillHistory();
-}
-
-function fillHistory() {
-  byId("history").replaceChildren(html("option", { value: "" }, "–"), ...past().map((sql) => html("option", { value: sql }, sql.replace(/\s+/g, " ").slice(0, 80))));
-}
 
 /** chosen returns the selected part of the editor's text, or all of it if nothing is selected. */
 const chosen = () => text.value.slice(text.selectionStart, text.selectionEnd) || text.value;
@@ -48,7 +40,7 @@ export async function run(sql = chosen(), explain = false) {
   if (!statements.length) return text.focus();
   running = new AbortController();
   busy(true);
-  remember(sql);
+  history.remember(sql);
   results.replaceChildren();
   const stopClock = showClock();
   let wrote, failed, begun = 0;
@@ -56,8 +48,9 @@ export async function run(sql = chosen(), explain = false) {
     for (const { sql } of statements) {
       begun++;
       const text = explain ? `explain query plan ${sql}` : sql, reads = isQuery(text);
-      const readOnly = reads || explain || byId("readonly").checked;
-      const result = await session().execute(text, { level: byId("level").value, readOnly, signal: running.signal, limit: reads ? maxRows : Infinity });
+      const readOnly = reads || explain || isReadOnly();
+      const limit = reads ? maxRows : Infinity;
+      const result = await session().execute(text, { level: level(), readOnly, signal: running.signal, limit });
       results.append(one(result, text, explain));
       if (result.wrote) wrote = result;
       if ((failed = result.error)) break;
@@ -69,7 +62,7 @@ export async function run(sql = chosen(), explain = false) {
   stopClock();
   if (begun < statements.length) results.append(skipped(statements.length - begun));
   showSession();
-  if (wrote && /\b(create|drop|alter)\b/i.test(sql)) tables();
+  if (!explain && session().transaction === "none" && !statements.every(({ sql }) => isQuery(sql))) tables();
   if (wrote && session().transaction === "none" && !isBound()) await showPath(wrote);
   running = null;
   busy(false);
@@ -94,7 +87,7 @@ async function again(sql, order, given) {
   try {
     const signal = AbortSignal.any([running.signal, given?.signal].filter(Boolean));
     const text = order ? `SELECT * FROM (${sql}\n) ${order}` : sql;
-    const result = await session().execute(text, { ...given, level: byId("level").value, readOnly: true, signal });
+    const result = await session().execute(text, { ...given, level: level(), readOnly: true, signal });
     if (result.error) throw new Failed(result.error);
     return result;
   } finally {
@@ -131,7 +124,8 @@ function one(result, sql, explain) {
   if (result.error) return failure(result.error, sql);
   if (explain) return plan(result);
   if (result.columns.length) return table(result, (order, given) => again(sql, order, given));
-  return html("p", { class: "done" }, result.changed ? `${count(result.changed, "row")} changed.` : "Done.");
+  const counts = result.changed || /^(insert|replace|update|delete|with)\b/i.test(sql);
+  return html("p", { class: "done" }, counts ? `${count(result.changed, "row")} changed.` : "Done.");
 }
 
 /** showPath asks the nodes for the way of the last write. */
@@ -171,7 +165,7 @@ export function reset() {
   names = [];
   fill(results);
   fill(byId("tables"));
-  fillHistory();
+  history.show();
   busy(Boolean(running));
   showSession();
 }
@@ -182,14 +176,28 @@ function paint() {
   byId("colors").scrollTop = text.scrollTop;
 }
 
-/** type replaces the text of the editor, and executes it if now is true. */
-export function type(sql, now) {
-  text.value = sql;
-  paint();
-  complete();
-  label();
-  if (now) return run(sql);
+/** replace replaces a part of the text, and focuses it. @param {number} from @param {number} to @param {string} by */
+function replace(from, to, by) {
+  text.focus({ preventScroll: true });
+  text.setSelectionRange(from, to);
+  // Only this command keeps the steps of Ctrl-Z right. After another change, they must go, as they do with the element.
+  if (by.length <= maxUndone && document.execCommand("insertText", false, by)) return;
+  text.setRangeText(by, from, to, "end");
+  byId("sheet").append(text);
   text.focus();
+  text.dispatchEvent(new Event("input"));
+}
+
+/**
+ * type replaces the text of the editor, whose draft goes into the history. The focus stays where it is.
+ * @param {string} sql @param {boolean} [now] executes the text
+ */
+export function type(sql, now) {
+  const focused = /** @type {HTMLElement} */ (document.activeElement);
+  history.rescue(text.value);
+  replace(0, text.value.length, sql);
+  focused.focus({ preventScroll: true });
+  if (now) return run(sql);
 }
 
 const word = () => text.value.slice(0, text.selectionStart).match(/[\w$]+$/)?.[0] ?? "";
@@ -202,26 +210,24 @@ function complete() {
 }
 
 function accept(full) {
-  const end = text.selectionStart;
-  text.setRangeText(full, end - word().length, end, "end");
-  paint();
-  text.focus();
-  complete();
+  replace(text.selectionStart - word().length, text.selectionStart, full);
 }
 
 /** start connects the editor with the page. */
 export function start(given) {
   options = given;
-  fillHistory();
+  text.value = kept("draft") ?? "";
+  paint();
   byId("run").addEventListener("click", () => run());
   byId("explain").addEventListener("click", () => run(undefined, true));
   byId("stop").addEventListener("click", () => running?.abort());
   byId("history").addEventListener("change", (event) => event.target.value && type(event.target.value));
+  text.addEventListener("input", () => keep("draft", text.value));
+  text.addEventListener("input", () => history.select(text.value));
   text.addEventListener("input", complete);
   text.addEventListener("input", label);
   text.addEventListener("input", paint);
   text.addEventListener("scroll", () => (byId("colors").scrollTop = text.scrollTop));
-  addEventListener("pageshow", paint); // the browser may have restored the text
   addEventListener("pageshow", showSession);
   document.addEventListener("selectionchange", label);
   text.addEventListener("keydown", (event) => {

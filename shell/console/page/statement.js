@@ -2,8 +2,8 @@
 // The sessions of the page, and statements outside of the editor.
 
 import { database, token } from "./api.js";
-import { byId } from "./dom.js";
 import { Session, path } from "./session.js";
+import { level } from "./switches.js";
 
 /** @import { Failure, Options, Saved } from "./session.js" */
 /** @import { Value } from "./value.js" */
@@ -42,8 +42,7 @@ export const openSession = (name, saved) =>
  */
 export async function query({ sql, args }, { database: { name, id } = { name: database() }, ...options } = {}) {
   const session = openSession(name, { databaseId: id });
-  const { value: level } = /** @type {HTMLSelectElement} */ (byId("level"));
-  const result = await session.execute(sql, { readOnly: true, level, ...options, args });
+  const result = await session.execute(sql, { readOnly: true, level: level(), ...options, args });
   if (result.error) throw new Failed(result.error);
   return { ...result, database: { name, id: session.databaseId } };
 }

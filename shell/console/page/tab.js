@@ -3,6 +3,7 @@
 
 import { database, token } from "./api.js";
 import { openSession } from "./statement.js";
+import { isReadOnly } from "./switches.js";
 
 /** @import { Saved, Session } from "./session.js" */
 
@@ -21,6 +22,13 @@ export function session() {
   const found = sessions.get(database()) ?? openSession(database());
   sessions.set(database(), found);
   return found;
+}
+
+/** obstacle returns why the page may not write other than by a statement of the user, or an empty text. */
+export function obstacle() {
+  if (isReadOnly()) return "The switch read-only is on. Turn it off to change rows.";
+  if (session().transaction !== "open") return "";
+  return "The SQL editor has an open transaction, which a write here could end. Commit it or roll it back first.";
 }
 
 /** save stores the sessions for the next page of this tab. @param {boolean} [left] this page has ended */
