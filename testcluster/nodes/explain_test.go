@@ -30,8 +30,9 @@ func TestExplainChangesNothing(t *testing.T) {
 		for _, request := range []driver.Request{
 			{SQL: "explain " + statement}, {SQL: plan}, {SQL: plan, ReadOnly: true}, {SQL: write + plan},
 			{SQL: plan + "select 1", Atomic: true}, {SQL: write + plan, Atomic: true},
-			{SQL: "begin;" + write + plan + "explain " + statement + "; commit"},
-			{SQL: "begin concurrent;" + write + plan + "commit"},
+			{SQL: "begin;" + write + plan + "commit"},
+			{SQL: "begin;" + write}, {SQL: plan}, {SQL: "explain " + statement}, {SQL: "commit"},
+			{SQL: "begin concurrent"}, {SQL: plan}, {SQL: write}, {SQL: "explain " + statement}, {SQL: "commit"},
 		} {
 			if _, err := run(t, conn, request); err != nil {
 				t.Fatalf("%+v: %v", request, err)
