@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/rsqld/rsqld/db/driver"
@@ -109,8 +110,11 @@ func TestEndlessWrite(t *testing.T) {
 			ctx := harness.Timeout(t, 4*harness.Patience)
 			nodes[0].Exec("create table t(a)")
 			followers := Except(nodes, LeaderOf(t, nodes...))
-			const numbers = "with recursive n(i) as (select 1 union all select i + 1 from n)"
-			endless := driver.Request{SQL: "insert into t " + numbers + " select " + test.column + " from n"}
+			// The leader remembers slow statements and tries them first, so each write has a name of its own.
+			endless := func(name int) driver.Request {
+				return driver.Request{SQL: fmt.Sprintf(`insert into t with recursive n%d(i) as
+					(select 1 union all select i + 1 from n%[1]d) select %s from n%[1]d`, name, test.column)}
+			}
 			expectLimit := func(err error) {
 				t.Helper()
 				refused, is := errors.AsType[*driver.Error](err)
@@ -119,14 +123,24 @@ func TestEndlessWrite(t *testing.T) {
 				}
 			}
 			followers[1].EventuallyValue(int64(0), "select count(*) from t")
-			ended := make(chan error, 1)
-			go func() { ended <- send(ctx, followers[0], endless) }()
-			// The other follower is killed while it applies the entry, and applies it again after the restart.
+			// The other follower is killed while it applies an entry, and applies it again after the restart. The writes
+			// go on until then, because one of them can end before a busy machine has answered two requests.
+			var writer sync.WaitGroup
+			writing, stop := context.WithCancel(ctx)
+			defer writer.Wait()
+			defer stop()
+			writer.Go(func() {
+				for name := 1; writing.Err() == nil; name++ {
+					expectLimit(send(ctx, followers[0], endless(name)))
+				}
+			})
 			followers[1].awaitRunningEntry()
 			followers[1].Kill()
-			expectLimit(<-ended)
-			endless.Heavy = true // it ends in the leader's trial
-			expectLimit(send(ctx, followers[0], endless))
+			stop()
+			writer.Wait()
+			heavy := endless(0)
+			heavy.Heavy = true // it ends in the leader's trial
+			expectLimit(send(ctx, followers[0], heavy))
 			followers[1].Start()
 			if err := send(ctx, followers[0], driver.Request{SQL: "insert into t values('next')"}); err != nil {
 				t.Error(err)
