@@ -40,7 +40,7 @@ ENTRIES       ?= 100000
 # From SEED on, simulate SEEDS (300) Raft clusters and a tenth as many of whole nodes, with a minute of
 # faults each, and ARCHIVE_SEEDS (1,000) archives
 sim: $(call parts,sim-nodes sim-disks sim-leaders sim-archive)
-	@$(TEST) -v -timeout 0 -run '^TestSim$$' ./testcluster/sim -seed $(SEED) -seeds $(SEEDS) -seconds 60
+	@$(TEST) -v -timeout 0 -run '^TestSim$$' ./testcluster/internal/sim -seed $(SEED) -seeds $(SEEDS) -seconds 60
 
 sim-nodes:
 	@$(TEST) -v $(CHECKED) -timeout 0 -run '^TestWhole$$' ./testcluster/whole \
@@ -66,7 +66,7 @@ lost-disk:
 
 # Prove that the simulator finds faults: each mutant of the source must be caught
 mutants:
-	@$(GO) run -tags mutants ./testcluster/sim/mutants
+	@$(GO) run -tags mutants ./testcluster/internal/sim/mutants
 
 # Compare three nodes with plain SQLite on SEEDS (300) random scripts, by the driver and HTTP
 oracle:
@@ -156,7 +156,7 @@ scenarios-python:
 # Run the JavaScript client of libSQL, and the examples of libsql.md and rqlite.md (needs Node.js,
 # Python, PHP and curl)
 clients: clients-npm $(call parts,clients-examples)
-	@$(TEST) -v -tags clients -timeout 10m -run '^TestClients$$' ./db/httpapi/hrana
+	@$(TEST) -v -tags clients -timeout 10m -run '^TestClients$$' ./db/httpapi/internal/hrana
 
 clients-examples: clients-npm
 	@$(TEST) -v -tags clients -timeout 5m -run '^TestExamples' $(PROCESS)

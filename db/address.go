@@ -32,7 +32,7 @@ const (
 // machine gets another one.
 func (n *Node) Address() string { return n.place.Load().Address }
 
-func (c *Config) choosesAddress() bool { return c.Listen == "" && c.PacketConn == nil }
+func (c *Config) choosesAddress() bool { return c.Listen == "" && c.machine.PacketConn == nil }
 
 func (c *Config) joinList() address.List { return address.List{Entries: c.Join, Nodes: c.InitNodes} }
 
@@ -64,7 +64,7 @@ func (n *Node) memberAddresses() (addresses []string) {
 
 // listenOn listens on one address, unless the program has provided the socket.
 func (n *Node) listenOn(s *sockets, listen string) error {
-	if n.config.PacketConn == nil {
+	if n.config.machine.PacketConn == nil {
 		if err := s.bind(listen); err != nil {
 			return err
 		}
@@ -221,7 +221,7 @@ func (n *Node) followAddress(ctx context.Context) {
 
 // checkReachable keeps a new node from joining with an address that its peers on other machines cannot reach.
 func (n *Node) checkReachable(ctx context.Context) error {
-	if n.config.PacketConn != nil || n.config.Advertise != "" || address.IsNetwork(n.Address()) {
+	if n.config.machine.PacketConn != nil || n.config.Advertise != "" || address.IsNetwork(n.Address()) {
 		return nil
 	}
 	if source, isRemote := n.addressRule().RemoteSource(ctx); isRemote {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/archive"
-	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/node/admin"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"

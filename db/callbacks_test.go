@@ -14,7 +14,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/node/admin"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
@@ -252,7 +252,7 @@ func TestBindingOfRelayedSession(t *testing.T) {
 		Action: commandpb.SetUser_ACTION_CREATE, User: &commandpb.User{Name: "ann", Role: model.RoleAdmin, Database: model.DefaultDatabase}}}}); failed != nil {
 		t.Fatal(failed)
 	}
-	for _, verb := range []string{"user", "database", "token", "sessions_here", "top_here", "watch", "trace", "reads"} {
+	for _, verb := range []string{"user", "database", "token", "waits_here", "costs_here", "watch", "trace", "reads"} {
 		stream, err := member.endpoint.Relay(t.Context(), leader.self.Node)
 		if err != nil {
 			t.Fatal(err)

@@ -20,7 +20,7 @@ func TestInvalidConfig(t *testing.T) {
 		"readers for -1ns":             {ReaderTimeout: -1},
 		"max_statements 1000000":       {MaxStatements: 1_000_000},
 		"--slow -1ns":                  {SlowStatement: -1},
-		"certificates for -1ns":        {CertificateLifetime: -1},
+		"certificates for -1ns":        db.Machine{CertificateLifetime: -1}.Apply(db.Config{}),
 		"disk.reserve -1":              {DiskReserve: -1},
 		"log.keep_bytes -1":            {LogKeepBytes: -1},
 		"512 bytes of memory":          {Memory: 512},

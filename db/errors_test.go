@@ -11,8 +11,7 @@ import (
 
 // The methods of a node return a *db.Error, not the type that its parts use.
 func TestErrorsOfNode(t *testing.T) {
-	n, err := db.Open(t.Context(), db.Config{Data: t.TempDir(), Listen: "127.0.0.1:0", DiskReserve: 1 << 30,
-		DiskSpace: func() (free, size int64, err error) { return 1 << 29, 1 << 40, nil }})
+	n, err := db.Open(t.Context(), db.Machine{DiskSpace: func() (free, size int64, err error) { return 1 << 29, 1 << 40, nil }}.Apply(db.Config{Data: t.TempDir(), Listen: "127.0.0.1:0", DiskReserve: 1 << 30}))
 	if err != nil {
 		t.Fatal(err)
 	}

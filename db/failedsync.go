@@ -45,7 +45,7 @@ func (n *Node) markFailedSync() time.Time {
 	if mark, err := os.Stat(path); err == nil {
 		return mark.ModTime()
 	}
-	return n.config.Clock()
+	return n.config.machine.Clock()
 }
 
 // reportFailedSync turns the mark of an earlier process into an incident.

@@ -42,7 +42,7 @@ func TestFounderWithProvidedSocketDoesNotListen(t *testing.T) {
 	noError(t, err)
 	_, err = conn.WriteTo([]byte("stray"), conn.LocalAddr())
 	noError(t, err)
-	n, err := db.Open(t.Context(), db.Config{Data: t.TempDir(), PacketConn: conn})
+	n, err := db.Open(t.Context(), db.Machine{PacketConn: conn}.Apply(db.Config{Data: t.TempDir()}))
 	noError(t, err)
 	closeNode(t, n)
 }

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/internal/node/session"

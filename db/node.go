@@ -14,6 +14,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/descriptors"
 	"github.com/rsqld/rsqld/db/internal/durable"
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/memory"
 	"github.com/rsqld/rsqld/db/internal/node/access"
 	"github.com/rsqld/rsqld/db/internal/node/address"
 	"github.com/rsqld/rsqld/db/internal/node/admin"
@@ -31,7 +32,6 @@ import (
 	"github.com/rsqld/rsqld/db/internal/node/task"
 	"github.com/rsqld/rsqld/db/internal/node/trust"
 	"github.com/rsqld/rsqld/db/internal/node/verify"
-	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/replica"
@@ -130,7 +130,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	}
 	n := &Node{
 		config: full, versions: full.Versions, opened: make(chan struct{}), life: task.NewLifetime(),
-		memory: memory.New(full.Memory), clocks: cluster.NewClocks(full.Clock, full.MaxClockAhead), space: new(disk.Reports),
+		memory: memory.New(full.Memory), clocks: cluster.NewClocks(full.machine.Clock, full.MaxClockAhead), space: new(disk.Reports),
 		measured: new(measure.Counters), journal: new(watch.Journal), tracer: new(watch.Tracer), fuse: durable.NewFuse(),
 	}
 	n.log = slog.New(n.journal.Handler(full.Logger.Handler()))
@@ -143,8 +143,8 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 		n.life.End()
 		return nil, errors.Join(err, config.closeSockets())
 	}
-	n.config.LogFiles = n.dir.Guard(n.fuse.Files(n.config.LogFiles))
-	n.volume = disk.NewVolume(disk.VolumeConfig{Dir: n.dir, DiskSpace: n.config.DiskSpace})
+	n.config.machine.LogFiles = n.dir.Guard(n.fuse.Files(n.config.machine.LogFiles))
+	n.volume = disk.NewVolume(disk.VolumeConfig{Dir: n.dir, DiskSpace: n.config.machine.DiskSpace})
 	_, size, err := n.volume.Space()
 	if err == nil {
 		n.config.fitDisk(size, n.memory.Limit())

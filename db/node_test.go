@@ -33,7 +33,7 @@ func TestSingleNode(t *testing.T) {
 	expect(t, open(t, again, dir), driver.Request{SQL: "select x, y from t order by x", Level: driver.LevelStrong}, "[[1 a] [2 b]]")
 }
 
-// If Open fails, it releases the lock, the port and Config.PacketConn.
+// If Open fails, it releases the lock, the port and Machine.PacketConn.
 func TestOpenErrorsReleaseEverything(t *testing.T) {
 	founded, other := filepath.Join(t.TempDir(), "founded"), filepath.Join(t.TempDir(), "other")
 	closeNode(t, openNode(t, founded))
@@ -77,7 +77,7 @@ func TestOpenErrorsReleaseEverything(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			config := db.Config{Data: dir, PacketConn: conn}
+			config := db.Machine{PacketConn: conn}.Apply(db.Config{Data: dir})
 			if test.set != nil {
 				test.set(&config)
 			}

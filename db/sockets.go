@@ -25,9 +25,9 @@ type sockets struct {
 
 // newSockets takes over the sockets that the program has provided.
 func newSockets(c *Config) *sockets {
-	s := &sockets{packets: c.PacketConn}
-	if c.Listener != nil {
-		s.others = append(s.others, c.Listener)
+	s := &sockets{packets: c.machine.PacketConn}
+	if c.machine.Listener != nil {
+		s.others = append(s.others, c.machine.Listener)
 	}
 	return s
 }
@@ -91,7 +91,7 @@ func (n *Node) finishListening(ctx context.Context, s *sockets) {
 			n.log.Info("clients on this machine must name the address of the node", "address", n.Address(), "err", err)
 		}
 	}
-	if n.config.PacketConn == nil {
+	if n.config.machine.PacketConn == nil {
 		if l := n.listenLocal(); l != nil {
 			s.others = append(s.others, l)
 		}

@@ -3,7 +3,7 @@ package db
 import (
 	"testing"
 
-	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 )
 
 // A leader up to release 0.10.0 could delete the row of a node that remained in the configuration. Its id removes it.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/rsqld/rsqld/raft/tracker"
+	"github.com/rsqld/rsqld/raft/internal/tracker"
 )
 
 // Membership is a change of the configuration in one step (§4.3). It may name any number of nodes, each once. For

@@ -295,7 +295,7 @@ func TestRemovedNodeIsIgnored(t *testing.T) {
 			HeartbeatAck{Envelope: e}, AppendAck{Envelope: e, Match: 2}, Heartbeat{Envelope: e}, TimeoutNow{Envelope: e}, ReadIndex{Envelope: e, Seq: 1},
 			Append{Envelope: e, Prev: EntryID{2, 2}}, Vote{Envelope: Envelope{9, 1, term + far + 1}, Last: EntryID{2, 99}},
 		} {
-			if err := m.node.Step(message); !errors.Is(err, ErrRemovedSender) {
+			if err := m.node.Step(message); !errors.Is(err, errRemovedSender) {
 				t.Errorf("%T of term %d: %v", message, message.Header().Term, err)
 			}
 		}

@@ -6,12 +6,12 @@ import "fmt"
 const (
 	DefaultElectionTicks       = 15
 	DefaultHeartbeatTicks      = 5
-	DefaultMaxMessageBytes     = 1 << 20
-	DefaultMaxInflightMessages = 256
-	DefaultMaxInflightBytes    = 8 << 20
-	DefaultMaxUncommittedBytes = 64 << 20
-	DefaultMaxTailBytes        = 8 << 20
-	DefaultMaxPendingReads     = 1 << 16
+	defaultMaxMessageBytes     = 1 << 20
+	defaultMaxInflightMessages = 256
+	defaultMaxInflightBytes    = 8 << 20
+	defaultMaxUncommittedBytes = 64 << 20
+	defaultMaxTailBytes        = 8 << 20
+	defaultMaxPendingReads     = 1 << 16
 	DefaultMaxReplay           = 1000
 )
 
@@ -62,13 +62,13 @@ func (c Config) withDefaults() (Config, error) {
 	}{
 		{"ElectionTicks", &c.ElectionTicks, DefaultElectionTicks},
 		{"HeartbeatTicks", &c.HeartbeatTicks, DefaultHeartbeatTicks},
-		{"MaxMessageBytes", &c.MaxMessageBytes, DefaultMaxMessageBytes},
-		{"MaxInflightMessages", &c.MaxInflightMessages, DefaultMaxInflightMessages},
-		{"MaxInflightBytes", &c.MaxInflightBytes, DefaultMaxInflightBytes},
-		{"MaxUncommittedBytes", &c.MaxUncommittedBytes, DefaultMaxUncommittedBytes},
-		{"MaxTailBytes", &c.MaxTailBytes, DefaultMaxTailBytes},
+		{"MaxMessageBytes", &c.MaxMessageBytes, defaultMaxMessageBytes},
+		{"MaxInflightMessages", &c.MaxInflightMessages, defaultMaxInflightMessages},
+		{"MaxInflightBytes", &c.MaxInflightBytes, defaultMaxInflightBytes},
+		{"MaxUncommittedBytes", &c.MaxUncommittedBytes, defaultMaxUncommittedBytes},
+		{"MaxTailBytes", &c.MaxTailBytes, defaultMaxTailBytes},
 		{"MaxReplay", &c.MaxReplay, DefaultMaxReplay},
-		{"MaxPendingReads", &c.MaxPendingReads, DefaultMaxPendingReads},
+		{"MaxPendingReads", &c.MaxPendingReads, defaultMaxPendingReads},
 	} {
 		if *limit.value < 0 {
 			return c, fmt.Errorf("config: %s is %d, must not be negative", limit.name, *limit.value)

@@ -79,8 +79,8 @@ func (c Configuration) Recovered(survivor ID) Configuration {
 // configurationFormat is the first byte of an encoded Configuration.
 const configurationFormat = 2
 
-// ErrConfiguration is wrapped by all errors about invalid configurations.
-var ErrConfiguration = errors.New("not a configuration")
+// errConfiguration is wrapped by all errors about invalid configurations.
+var errConfiguration = errors.New("not a configuration")
 
 // AppendBinary appends the encoding of c that the data of an EntryConfiguration holds:
 //
@@ -99,10 +99,10 @@ func (c Configuration) AppendBinary(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// DecodeConfiguration decodes the result of AppendBinary. Its errors wrap ErrConfiguration.
+// DecodeConfiguration decodes the result of AppendBinary. Its errors wrap errConfiguration.
 func DecodeConfiguration(b []byte) (Configuration, error) {
 	if len(b) == 0 || b[0] != configurationFormat {
-		return Configuration{}, fmt.Errorf("%w: format byte is not %d", ErrConfiguration, configurationFormat)
+		return Configuration{}, fmt.Errorf("%w: format byte is not %d", errConfiguration, configurationFormat)
 	}
 	b = b[1:]
 	var c Configuration
@@ -113,7 +113,7 @@ func DecodeConfiguration(b []byte) (Configuration, error) {
 		}
 	}
 	if len(b) > 0 {
-		return Configuration{}, fmt.Errorf("%w: %d bytes too many", ErrConfiguration, len(b))
+		return Configuration{}, fmt.Errorf("%w: %d bytes too many", errConfiguration, len(b))
 	}
 	return c, nil
 }
@@ -121,13 +121,13 @@ func DecodeConfiguration(b []byte) (Configuration, error) {
 func decodeIDs(b []byte) (ids []ID, rest []byte, err error) {
 	count, n := binary.Uvarint(b)
 	if n <= 0 || count > uint64(len(b)) {
-		return nil, nil, fmt.Errorf("%w: bad count", ErrConfiguration)
+		return nil, nil, fmt.Errorf("%w: bad count", errConfiguration)
 	}
 	b = b[n:]
 	for range count {
 		id, n := binary.Uvarint(b)
 		if n <= 0 || id == 0 || (len(ids) > 0 && ID(id) <= ids[len(ids)-1]) {
-			return nil, nil, fmt.Errorf("%w: bad or unsorted id", ErrConfiguration)
+			return nil, nil, fmt.Errorf("%w: bad or unsorted id", errConfiguration)
 		}
 		ids, b = append(ids, ID(id)), b[n:]
 	}
@@ -142,27 +142,27 @@ func contains(sorted []ID, id ID) bool {
 // validate returns an error if c cannot be the configuration of a running cluster.
 func (c Configuration) validate() error {
 	if len(c.Voters) == 0 {
-		return fmt.Errorf("%w: no voters", ErrConfiguration)
+		return fmt.Errorf("%w: no voters", errConfiguration)
 	}
 	if members := c.Members(); len(members) > MaxMembers || len(c.Removed) > MaxRemoved {
 		return fmt.Errorf("%w: %d members and %d removed, the maximum is %d and %d",
-			ErrConfiguration, len(members), len(c.Removed), MaxMembers, MaxRemoved)
+			errConfiguration, len(members), len(c.Removed), MaxMembers, MaxRemoved)
 	}
 	for _, list := range [][]ID{c.Voters, c.Outgoing, c.Learners, c.LearnersNext, c.Removed} {
 		for i, id := range list {
 			if id == 0 || i > 0 && id <= list[i-1] {
-				return fmt.Errorf("%w: ids %v are not in ascending order from 1", ErrConfiguration, list)
+				return fmt.Errorf("%w: ids %v are not in ascending order from 1", errConfiguration, list)
 			}
 		}
 	}
 	for _, id := range c.LearnersNext {
 		if !contains(c.Outgoing, id) || contains(c.Voters, id) {
-			return fmt.Errorf("%w: %d is in the list of future learners, but is not a leaving voter", ErrConfiguration, id)
+			return fmt.Errorf("%w: %d is in the list of future learners, but is not a leaving voter", errConfiguration, id)
 		}
 	}
 	parts := slices.Concat(c.voters(), c.Learners, c.Removed)
 	if len(changed(parts, nil, nil)) < len(parts) {
-		return fmt.Errorf("%w: an id of %s and the removed %v is in two lists", ErrConfiguration, c, c.Removed)
+		return fmt.Errorf("%w: an id of %s and the removed %v is in two lists", errConfiguration, c, c.Removed)
 	}
 	return nil
 }

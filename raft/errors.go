@@ -14,8 +14,8 @@ var (
 	ErrBusy = errors.New("too much is waiting to be committed")
 	// ErrTransferring is returned while the leader transfers its leadership.
 	ErrTransferring = errors.New("leadership is being transferred")
-	// ErrNoProposal is returned if Propose is called without data.
-	ErrNoProposal = errors.New("nothing to propose")
+	// errNoProposal is returned if Propose is called without data.
+	errNoProposal = errors.New("nothing to propose")
 )
 
 // Errors of Change and Transfer.
@@ -49,14 +49,14 @@ var (
 // Errors of Step, which drops the message. None is fatal: networks duplicate and delay messages, and peers may be
 // faulty.
 var (
-	// ErrStaleTerm is returned for a message of an older term.
-	ErrStaleTerm = errors.New("message of an older term")
+	// errStaleTerm is returned for a message of an older term.
+	errStaleTerm = errors.New("message of an older term")
 	// ErrStale is returned for an answer that is no longer needed.
 	ErrStale = errors.New("message no longer matters")
 	// ErrIgnored is returned for a message that the node must ignore according to the protocol.
 	ErrIgnored = errors.New("message is ignored")
-	// ErrRemovedSender is returned for a message of a removed node. The sender receives a Removed message.
-	ErrRemovedSender = errors.New("message of a removed node")
+	// errRemovedSender is returned for a message of a removed node. The sender receives a Removed message.
+	errRemovedSender = errors.New("message of a removed node")
 	// ErrMalformed is returned for a message that no correct peer sends.
 	ErrMalformed = errors.New("malformed message")
 )

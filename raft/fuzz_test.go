@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Every input decodes to a configuration that encodes to the same bytes, or fails with ErrConfiguration.
+// Every input decodes to a configuration that encodes to the same bytes, or fails with errConfiguration.
 func FuzzDecodeConfiguration(f *testing.F) {
 	for _, c := range []Configuration{
 		{}, voters(1, 2, 3), {Voters: []ID{1, 300}, Outgoing: []ID{1, 2}, Learners: []ID{7}, LearnersNext: []ID{2}},
@@ -28,8 +28,8 @@ func FuzzDecodeConfiguration(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		c, err := DecodeConfiguration(data)
 		if err != nil {
-			if !errors.Is(err, ErrConfiguration) {
-				t.Fatalf("%x: %v does not wrap ErrConfiguration", data, err)
+			if !errors.Is(err, errConfiguration) {
+				t.Fatalf("%x: %v does not wrap errConfiguration", data, err)
 			}
 			return
 		}

@@ -166,8 +166,8 @@ func TestBusy(t *testing.T) {
 	if _, err := m.node.Propose(9, []byte("a")); !errors.Is(err, ErrTermChanged) {
 		t.Errorf("another term: got %v, want ErrTermChanged", err)
 	}
-	if _, err := m.node.Propose(0); !errors.Is(err, ErrNoProposal) {
-		t.Errorf("nothing: got %v, want ErrNoProposal", err)
+	if _, err := m.node.Propose(0); !errors.Is(err, errNoProposal) {
+		t.Errorf("nothing: got %v, want errNoProposal", err)
 	}
 }
 

@@ -155,7 +155,7 @@ func TestPaperCandidateFindsLeader(t *testing.T) {
 		for _, msg := range []Message{appendOf(3, term, EntryID{1, 1}, 0), Heartbeat{Envelope: Envelope{3, 1, term}}} {
 			_, m := campaigning(t)
 			err := m.node.Step(msg)
-			if m.node.role != want || (want == Candidate) != errors.Is(err, ErrStaleTerm) {
+			if m.node.role != want || (want == Candidate) != errors.Is(err, errStaleTerm) {
 				t.Errorf("%T of term %d: %s and %v, want %s", msg, term, m.node.role, err, want)
 			}
 			if want == Follower && m.node.Status().Leader != 3 {

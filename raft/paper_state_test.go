@@ -160,8 +160,8 @@ func TestPaperLeaderState(t *testing.T) {
 // Fig. 2, AppendEntries: "1. Reply false if term < currentTerm"; "Results: term: currentTerm, for leader to update itself".
 func TestPaperAppendOfAnOldTerm(t *testing.T) {
 	cl, m := solo(t, voters(1, 2, 3), HardState{Term: 5})
-	if err := m.node.Step(appendOf(2, 4, EntryID{1, 1}, 1, 4)); !errors.Is(err, ErrStaleTerm) {
-		t.Errorf("got %v, want ErrStaleTerm", err)
+	if err := m.node.Step(appendOf(2, 4, EntryID{1, 1}, 1, 4)); !errors.Is(err, errStaleTerm) {
+		t.Errorf("got %v, want errStaleTerm", err)
 	}
 	if ack := only[AppendAck](t, run(cl)); !ack.Rejected || ack.Term != 5 {
 		t.Errorf("answer is %+v, want a rejection of term 5", ack)

@@ -3,7 +3,7 @@ package raft
 import (
 	"fmt"
 
-	"github.com/rsqld/rsqld/raft/tracker"
+	"github.com/rsqld/rsqld/raft/internal/tracker"
 )
 
 // A disk can return to an older state: a virtual machine is reset to a snapshot, or an administrator restores an old

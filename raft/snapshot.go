@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/rsqld/rsqld/raft/tracker"
+	"github.com/rsqld/rsqld/raft/internal/tracker"
 )
 
 // SnapshotMeta describes a snapshot.

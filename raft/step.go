@@ -68,7 +68,7 @@ func (n *Node) refuseRemoved(m Message) error {
 		return nil
 	}
 	n.sendRemoved(e.From)
-	return fmt.Errorf("%w: %T from %d", ErrRemovedSender, m, e.From)
+	return fmt.Errorf("%w: %T from %d", errRemovedSender, m, e.From)
 }
 
 // answerStale answers requests of an older term, so that a leader of an older term steps down. Without the answer, a
@@ -84,7 +84,7 @@ func (n *Node) answerStale(m Message) error {
 	case ReadIndex:
 		n.send(ReadIndexAck{Envelope: n.to(e.From), Seq: m.Seq, Rejected: true})
 	}
-	return fmt.Errorf("%w: %T of term %d from %d, now %d", ErrStaleTerm, m, e.Term, e.From, n.hard.Term)
+	return fmt.Errorf("%w: %T of term %d from %d, now %d", errStaleTerm, m, e.Term, e.From, n.hard.Term)
 }
 
 // check returns an error if no correct peer sends such a message.

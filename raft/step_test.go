@@ -13,8 +13,8 @@ func TestStaleLeaderGetsNewTerm(t *testing.T) {
 	for _, msg := range []Message{
 		Heartbeat{Envelope: Envelope{2, 1, 8}}, appendOf(2, 8, EntryID{1, 1}, 0), ReadIndex{Envelope: Envelope{2, 1, 8}, Seq: 1},
 	} {
-		if err := m.node.Step(msg); !errors.Is(err, ErrStaleTerm) {
-			t.Errorf("%T: got %v, want ErrStaleTerm", msg, err)
+		if err := m.node.Step(msg); !errors.Is(err, errStaleTerm) {
+			t.Errorf("%T: got %v, want errStaleTerm", msg, err)
 		}
 		sent := run(cl)
 		if len(sent) != 1 || sent[0].Header().Term != 9 || sent[0].Header().To != 2 {

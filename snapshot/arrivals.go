@@ -14,8 +14,8 @@ import (
 	"github.com/rsqld/rsqld/raft/wal"
 )
 
-// ErrTaken is returned while this node is receiving another snapshot.
-var ErrTaken = errors.New("this node is receiving another snapshot")
+// errTaken is returned while this node is receiving another snapshot.
+var errTaken = errors.New("this node is receiving another snapshot")
 
 // Chunks are stored in incoming-<index>.sqlite, with the index of the snapshot's entry.
 const (
@@ -84,7 +84,7 @@ func (a *Arrivals) open() error {
 			found.size, err = a.size(found.path)
 		}
 		drop := found
-		if err == nil && found.size > a.held.size && found.size <= MaxChunks*ChunkSize {
+		if err == nil && found.size > a.held.size && found.size <= maxChunks*ChunkSize {
 			drop, a.held = a.held, found
 		}
 		if err := a.remove(drop.path); err != nil {
@@ -113,7 +113,7 @@ func (a *Arrivals) remove(path string) error {
 	return nil
 }
 
-// Receive prepares the file for a snapshot. It returns ErrTaken during another transfer. The caller must close the
+// Receive prepares the file for a snapshot. It returns errTaken during another transfer. The caller must close the
 // Incoming.
 func (a *Arrivals) Receive(manifest Manifest) (*Incoming, error) {
 	if err := manifest.Check(); err != nil {
@@ -122,7 +122,7 @@ func (a *Arrivals) Receive(manifest Manifest) (*Incoming, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.taken {
-		return nil, ErrTaken
+		return nil, errTaken
 	}
 	file, err := a.prepare(&manifest)
 	if err != nil {

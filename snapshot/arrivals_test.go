@@ -231,7 +231,7 @@ func TestArrivalsAreBounded(t *testing.T) {
 		t.Fatalf("files %v", names)
 	}
 	in := receive(t, a, describe(20, random(1, 3*BlockSize)))
-	if _, err := a.Receive(*in.Manifest()); !errors.Is(err, ErrTaken) {
+	if _, err := a.Receive(*in.Manifest()); !errors.Is(err, errTaken) {
 		t.Errorf("a second one: %v", err)
 	}
 	if err := errors.Join(in.Recall(t.Context()), a.Discard(99)); err != nil || len(in.Lacks()) != 0 {
@@ -300,10 +300,10 @@ func TestWrongBlocks(t *testing.T) {
 	content[77] ^= 1
 	in = receive(t, a, describe(6, content))
 	defer closeAll(t, in)
-	if outline, err := in.Outline(0, nil); err != nil || len(outline) != MaxOutline {
+	if outline, err := in.Outline(0, nil); err != nil || len(outline) != maxOutline {
 		t.Fatalf("an outline of %d bytes: %v", len(outline), err)
 	}
-	if err := in.Put(t.Context(), 0, make([]byte, 32), nil); !errors.Is(err, ErrChunk) {
+	if err := in.Put(t.Context(), 0, make([]byte, 32), nil); !errors.Is(err, errChunk) {
 		t.Errorf("without the block that differs: %v", err)
 	}
 	if outline, err := in.Outline(0, nil); err != nil || len(outline) != 0 {

@@ -10,7 +10,8 @@ import (
 	"github.com/rsqld/rsqld/raft"
 )
 
-// Compose is Take for content that write produces, such as the pages of several databases. The caller must close the Image.
+// Compose copies the content that write produces, such as the pages of several databases, to a new file in dir. The
+// caller must close the Image.
 func Compose(ctx context.Context, dir string, cluster [16]byte, base raft.Base, write func(io.Writer) error) (*Image, error) {
 	image, err := create(dir, cluster)
 	if err != nil {

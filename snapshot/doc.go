@@ -2,7 +2,7 @@
 // nodes.
 //
 // An Image reads content that does not change while the writer continues, such as a frozen database (Of), or a copy in
-// a separate file (Take, Compose). It keeps no read transaction, which would prevent SQLite from reusing its write-ahead
+// a separate file (Compose). It keeps no read transaction, which would prevent SQLite from reusing its write-ahead
 // log. Page-exact means that rowids, free pages and the layout of B-trees are those of the source. SQLite's choices that
 // depend on them (the next rowid, query plans) therefore remain equal on all replicas. A logical copy or VACUUM INTO
 // would not guarantee that.

@@ -3,6 +3,7 @@ package snapshot_test
 import (
 	"context"
 	"fmt"
+	"io"
 	"log"
 	"os"
 	"path/filepath"
@@ -29,8 +30,9 @@ func Example() {
 		log.Fatal(err)
 	}
 
-	image, err := snapshot.Take(context.Background(), conn, dir, [16]byte{}, func() (raft.Base, error) {
-		return raft.Base{Applied: raft.EntryID{Term: 1, Index: 2}}, nil
+	base := raft.Base{Applied: raft.EntryID{Term: 1, Index: 2}}
+	image, err := snapshot.Compose(context.Background(), dir, [16]byte{}, base, func(w io.Writer) error {
+		return snapshot.WritePages(conn, w)
 	})
 	if err != nil {
 		log.Fatal(err)

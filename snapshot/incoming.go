@@ -17,8 +17,8 @@ import (
 // errBroken is returned after an I/O error of the file.
 var errBroken = errors.New("the file of the received snapshot had an I/O error")
 
-// ErrChunk is returned for a chunk that does not match the manifest.
-var ErrChunk = errors.New("a chunk of the snapshot does not match its manifest")
+// errChunk is returned for a chunk that does not match the manifest.
+var errChunk = errors.New("a chunk of the snapshot does not match its manifest")
 
 // Incoming assembles a snapshot. Its methods must not be called concurrently.
 //
@@ -241,10 +241,10 @@ func (in *Incoming) Outline(chunk int, outline []byte) ([]byte, error) {
 }
 
 // Put writes a chunk. If blocks is not empty, content holds only the blocks that differ from its Outline. Put refuses a
-// chunk with a wrong hash with ErrChunk, and then also discards the content at its position.
+// chunk with a wrong hash with errChunk, and then also discards the content at its position.
 func (in *Incoming) Put(ctx context.Context, chunk int, blocks, content []byte) error {
 	if chunk < 0 || chunk >= len(in.hashes) {
-		return fmt.Errorf("%w: chunk %d of %d", ErrChunk, chunk, len(in.hashes))
+		return fmt.Errorf("%w: chunk %d of %d", errChunk, chunk, len(in.hashes))
 	}
 	wanted := in.manifest.Chunks[chunk]
 	if in.hashes[chunk] == wanted {
@@ -256,7 +256,7 @@ func (in *Incoming) Put(ctx context.Context, chunk int, blocks, content []byte) 
 	}
 	if sha256.Sum256(b) != wanted {
 		in.hashes[chunk] = Hash{}
-		return fmt.Errorf("%w: chunk %d has another hash", ErrChunk, chunk)
+		return fmt.Errorf("%w: chunk %d has another hash", errChunk, chunk)
 	}
 	if err := in.accept(ctx, wanted, b, &in.sources.Received); err != nil {
 		return fmt.Errorf("receiving a snapshot: %w", err)
@@ -268,7 +268,7 @@ func (in *Incoming) Put(ctx context.Context, chunk int, blocks, content []byte) 
 func (in *Incoming) whole(chunk int, blocks, content []byte) ([]byte, error) {
 	if len(blocks) == 0 {
 		if _, length := in.manifest.Extent(chunk); len(content) != length {
-			return nil, fmt.Errorf("%w: chunk %d has %d bytes instead of %d", ErrChunk, chunk, len(content), length)
+			return nil, fmt.Errorf("%w: chunk %d has %d bytes instead of %d", errChunk, chunk, len(content), length)
 		}
 		return content, nil
 	}
@@ -277,7 +277,7 @@ func (in *Incoming) whole(chunk int, blocks, content []byte) ([]byte, error) {
 		return nil, fmt.Errorf("reading the file of a snapshot: %w", err)
 	}
 	if err := Patch(b, blocks, content); err != nil {
-		return nil, fmt.Errorf("%w: chunk %d: %w", ErrChunk, chunk, err)
+		return nil, fmt.Errorf("%w: chunk %d: %w", errChunk, chunk, err)
 	}
 	return b, nil
 }
@@ -285,7 +285,7 @@ func (in *Incoming) whole(chunk int, blocks, content []byte) ([]byte, error) {
 // Finish makes the snapshot durable. No chunk may be missing.
 func (in *Incoming) Finish() error {
 	if in.lacks > 0 {
-		return fmt.Errorf("%w: %d of %d are missing", ErrChunk, in.lacks, len(in.hashes))
+		return fmt.Errorf("%w: %d of %d are missing", errChunk, in.lacks, len(in.hashes))
 	}
 	if err := in.sync(); err != nil {
 		return fmt.Errorf("receiving a snapshot: %w", err)

@@ -13,8 +13,8 @@ import (
 // ChunkSize is the size of a chunk in bytes. The last one may be shorter.
 const ChunkSize = 1 << 20
 
-// MaxChunks is the maximum number of chunks. It limits a snapshot to 1 TiB and its hashes to 32 MiB.
-const MaxChunks = 1 << 20
+// maxChunks is the maximum number of chunks. It limits a snapshot to 1 TiB and its hashes to 32 MiB.
+const maxChunks = 1 << 20
 
 // Hash is the SHA-256 of a chunk.
 type Hash = [sha256.Size]byte
@@ -43,14 +43,14 @@ func Describe(meta raft.SnapshotMeta, content []byte, chunkBytes int) Manifest {
 
 func (m *Manifest) chunkBytes() int64 { return int64(cmp.Or(m.ChunkBytes, ChunkSize)) }
 
-// ErrManifest is returned for a manifest that is inconsistent or exceeds MaxChunks.
+// ErrManifest is returned for a manifest that is inconsistent or exceeds maxChunks.
 var ErrManifest = errors.New("malformed manifest of a snapshot")
 
-// Check returns an error if Take cannot have created the manifest.
+// Check returns an error if no Image can have the manifest.
 func (m *Manifest) Check() error {
 	switch chunks := (m.Size + m.chunkBytes() - 1) / m.chunkBytes(); {
-	case m.Size <= 0 || m.Size > MaxChunks*ChunkSize:
-		return fmt.Errorf("%w: its size is %d bytes, the maximum is %d", ErrManifest, m.Size, int64(MaxChunks*ChunkSize))
+	case m.Size <= 0 || m.Size > maxChunks*ChunkSize:
+		return fmt.Errorf("%w: its size is %d bytes, the maximum is %d", ErrManifest, m.Size, int64(maxChunks*ChunkSize))
 	case chunks != int64(len(m.Chunks)):
 		return fmt.Errorf("%w: %d bytes have %d chunks, not %d", ErrManifest, m.Size, chunks, len(m.Chunks))
 	case m.Applied.Index == 0 || m.Applied.Term == 0:

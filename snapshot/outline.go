@@ -24,11 +24,11 @@ const (
 	markSize  = 8
 )
 
-// MaxOutline is the size of the outline of a chunk of ChunkSize.
-const MaxOutline = ChunkSize / BlockSize * markSize
+// maxOutline is the size of the outline of a chunk of ChunkSize.
+const maxOutline = ChunkSize / BlockSize * markSize
 
-// ErrOutline is returned for a malformed outline or set of blocks.
-var ErrOutline = errors.New("malformed outline of a chunk")
+// errOutline is returned for a malformed outline or set of blocks.
+var errOutline = errors.New("malformed outline of a chunk")
 
 // appendOutline appends the outline of held.
 func appendOutline(outline, held []byte) []byte {
@@ -42,8 +42,8 @@ func appendOutline(outline, held []byte) []byte {
 // differences returns the blocks of a chunk that differ from an outline. It stores their content in into. If the
 // outline is empty, blocks is nil and content is the whole chunk.
 func differences(chunk, outline, into []byte) (blocks, content []byte, err error) {
-	if len(outline)%markSize != 0 || len(outline) > MaxOutline {
-		return nil, nil, fmt.Errorf("%w: %d bytes", ErrOutline, len(outline))
+	if len(outline)%markSize != 0 || len(outline) > maxOutline {
+		return nil, nil, fmt.Errorf("%w: %d bytes", errOutline, len(outline))
 	}
 	if len(outline) == 0 {
 		return nil, chunk, nil
@@ -67,23 +67,23 @@ func differences(chunk, outline, into []byte) (blocks, content []byte, err error
 func Patch(held, blocks, content []byte) error {
 	count := (len(held) + BlockSize - 1) / BlockSize
 	if len(blocks) != (count+7)/8 {
-		return fmt.Errorf("%w: %d bytes of bits for %d blocks", ErrOutline, len(blocks), count)
+		return fmt.Errorf("%w: %d bytes of bits for %d blocks", errOutline, len(blocks), count)
 	}
 	for number := range len(blocks) * 8 {
 		if blocks[number/8]&(1<<(number%8)) == 0 {
 			continue
 		}
 		if number >= count {
-			return fmt.Errorf("%w: block %d of %d", ErrOutline, number, count)
+			return fmt.Errorf("%w: block %d of %d", errOutline, number, count)
 		}
 		block := held[number*BlockSize : min((number+1)*BlockSize, len(held))]
 		if len(content) < len(block) {
-			return fmt.Errorf("%w: the content ends within block %d", ErrOutline, number)
+			return fmt.Errorf("%w: the content ends within block %d", errOutline, number)
 		}
 		content = content[copy(block, content):]
 	}
 	if len(content) > 0 {
-		return fmt.Errorf("%w: %d bytes after the last block", ErrOutline, len(content))
+		return fmt.Errorf("%w: %d bytes after the last block", errOutline, len(content))
 	}
 	return nil
 }

@@ -61,7 +61,7 @@ func FuzzPatch(f *testing.F) {
 	f.Fuzz(func(t *testing.T, blocks, content []byte, length uint16) {
 		held := make([]byte, length)
 		if err := Patch(held, blocks, content); err != nil {
-			if !errors.Is(err, ErrOutline) {
+			if !errors.Is(err, errOutline) {
 				t.Error(err)
 			}
 			return
@@ -70,7 +70,7 @@ func FuzzPatch(f *testing.F) {
 			length > 0 && len(again) != len(blocks) {
 			t.Errorf("%v: %d bytes in %b make %d in %b", err, len(content), blocks, len(sent), again)
 		}
-		if _, _, err := differences(held, blocks, nil); err != nil && !errors.Is(err, ErrOutline) {
+		if _, _, err := differences(held, blocks, nil); err != nil && !errors.Is(err, errOutline) {
 			t.Error(err)
 		}
 	})

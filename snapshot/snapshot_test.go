@@ -43,7 +43,7 @@ func database(t testing.TB) (conn *sqlite.Conn, path string) {
 
 func takeImage(t testing.TB, conn *sqlite.Conn, dir string) *Image {
 	t.Helper()
-	image, err := Take(t.Context(), conn, dir, [16]byte{1}, func() (raft.Base, error) { return base, nil })
+	image, err := Compose(t.Context(), dir, [16]byte{1}, base, func(w io.Writer) error { return WritePages(conn, w) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +81,7 @@ func TestImageIsPageExact(t *testing.T) {
 	}
 
 	in := receive(t, arrivals(t, dir), image.Manifest())
-	if err := in.Finish(); !errors.Is(err, ErrChunk) {
+	if err := in.Finish(); !errors.Is(err, errChunk) {
 		t.Errorf("finished without a chunk: %v", err)
 	}
 	for _, chunk := range []int{2, 0, 2, 1} {
@@ -132,7 +132,7 @@ func TestWrongChunks(t *testing.T) {
 		"before it":      func() error { return in.Put(t.Context(), -1, nil, chunk) },
 		"nothing at all": func() error { return in.Put(t.Context(), 1, nil, nil) },
 	} {
-		if err := put(); !errors.Is(err, ErrChunk) {
+		if err := put(); !errors.Is(err, errChunk) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -166,23 +166,20 @@ func TestWrongManifests(t *testing.T) {
 	}
 }
 
-// TestTakeEndsEarly proves that an incomplete copy leaves neither a file nor a transaction, and that Clean removes the
+// TestCopyEndsEarly proves that an incomplete copy leaves no file, and that Clean removes the
 // files of a crash.
-func TestTakeEndsEarly(t *testing.T) {
+func TestCopyEndsEarly(t *testing.T) {
 	conn, _ := database(t)
 	dir := t.TempDir()
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	none := func() (raft.Base, error) { return base, nil }
-	if _, err := Take(ended, conn, dir, [16]byte{}, none); !errors.Is(err, context.Canceled) {
+	pages := func(w io.Writer) error { return WritePages(conn, w) }
+	if _, err := Compose(ended, dir, [16]byte{}, base, pages); !errors.Is(err, context.Canceled) {
 		t.Errorf("with a context that has ended: %v", err)
 	}
-	failing := errors.New("no base")
-	if _, err := Take(t.Context(), conn, dir, [16]byte{}, func() (raft.Base, error) { return base, failing }); !errors.Is(err, failing) {
-		t.Errorf("without a base: %v", err)
-	}
-	if err := conn.Exec("begin; commit"); err != nil {
-		t.Errorf("a transaction is open: %v", err)
+	failing := errors.New("no content")
+	if _, err := Compose(t.Context(), dir, [16]byte{}, base, func(io.Writer) error { return failing }); !errors.Is(err, failing) {
+		t.Errorf("without content: %v", err)
 	}
 	if err := Clean(filepath.Join(dir, "absent")); err != nil {
 		t.Error(err)

@@ -111,8 +111,8 @@ func (c *Cluster) add(ctx context.Context, i int, learner bool, through int) err
 		config.Token = "@" + filepath.Join(c.config.Dir, "n1", "join-token")
 	}
 	m := &member{disk: newDisk()}
-	config.LogFiles = m.disk
-	config.Clock = func() time.Time { return time.Now().Add(time.Duration(m.clock.Load())) }
+	db.MachineOf(&config).LogFiles = m.disk
+	db.MachineOf(&config).Clock = func() time.Time { return time.Now().Add(time.Duration(m.clock.Load())) }
 	m.config = config
 	c.mu.Lock()
 	c.members = append(c.members, m)
@@ -131,7 +131,8 @@ func (c *Cluster) open(ctx context.Context, i int) error {
 		return errors.Join(err, conn.Close())
 	}
 	m := c.member(i)
-	m.config.PacketConn, m.config.Listener = conn, clients
+	machine := db.MachineOf(&m.config)
+	machine.PacketConn, machine.Listener = conn, clients
 	node, err := db.Open(ctx, m.config)
 	if err != nil {
 		return err

@@ -21,7 +21,7 @@ var floors = [][]string{
 	// The embedded node, and what programs put around it.
 	{"db/rsqldtest"},
 	{"db", "db/httpapi", "db/standin"},
-	{"db/offline", "db/engine"},
+	{"db/offline"},
 	// The parts of a node.
 	{"db/internal/node"},
 	{"db/archive", "db/control", "db/restore"},
@@ -29,15 +29,15 @@ var floors = [][]string{
 	{"db/driver", "db/internal/engine"},
 	// The network, the runtime of Raft, and the files and formats.
 	{"transport", "raft/replica", "snapshot", "db/dump"},
-	{"db/changes", "db/datadir"},
+	{"db/internal/changes", "db/datadir"},
 	{"db/internal/durable"},
-	{"db/command", "db/sqlite", "raft/wal", "transport/identity"},
+	{"db/internal/command", "db/sqlite", "raft/wal", "transport/identity"},
 	{"transport/wire"},
 	// The consensus core.
 	{"raft"},
 	// Libraries that know neither a node nor the engine.
-	{"db/memory", "db/metric", "db/userfile", "db/watch"},
-	{"db/internal", "internal"},
+	{"db/internal/memory", "db/internal/metric", "db/userfile", "db/watch"},
+	{"db/internal"},
 	{"db/sqltext"},
 }
 
@@ -47,12 +47,12 @@ var doors = map[string][]string{
 
 	"github.com/quic-go/quic-go":   {"transport", "testcluster/whole"},
 	"github.com/spf13/pflag":       {"shell/cli"},
-	"github.com/peterh/liner":      {"shell/repl", "shell/cli"},
-	"github.com/jedib0t/go-pretty": {"shell/repl", "shell/cli", "testcluster/terminal"},
+	"github.com/peterh/liner":      {"shell/internal/repl", "shell/cli"},
+	"github.com/jedib0t/go-pretty": {"shell/internal/repl", "shell/cli", "testcluster/terminal"},
 	"github.com/prometheus/":       {"db/httpapi"},
 	"github.com/minio/":            {"db/archive/s3"},
 	"github.com/aws/":              {"db/archive/s3"},
-	"github.com/KimMachineGun/":    {"db/memory"},
+	"github.com/KimMachineGun/":    {"db/internal/memory"},
 }
 
 // goList returns the output of go list.

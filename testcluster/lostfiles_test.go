@@ -143,7 +143,7 @@ func TestDeletedLog(t *testing.T) {
 func TestBadSectorOfOneDatabase(t *testing.T) {
 	var isBad atomic.Bool
 	configure := func(_ int, config *db.Config) {
-		config.SQLFault = func(op sqlite.FaultOp, file string, _ int64, _ int) int {
+		db.MachineOf(config).SQLFault = func(op sqlite.FaultOp, file string, _ int64, _ int) int {
 			if isBad.Load() && op == sqlite.FaultRead && strings.Contains(file, "/databases/") {
 				return 8458 // SQLITE_IOERR_CORRUPTFS, the result of EIO
 			}

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 )
 
@@ -28,14 +27,30 @@ const (
 	aloneWait = 300 * time.Millisecond
 )
 
+// Memory is the budget of a node, from which large requests and answers take their memory.
+type Memory interface {
+	// Take takes bytes until Free, and reports whether they were available.
+	Take(bytes int64) bool
+	Free(bytes int64)
+	// Exhausted returns the error for a request whose bytes were not available.
+	Exhausted() error
+}
+
+// unlimitedMemory is a Memory without a limit.
+type unlimitedMemory struct{}
+
+func (unlimitedMemory) Take(int64) bool  { return true }
+func (unlimitedMemory) Free(int64)       {}
+func (unlimitedMemory) Exhausted() error { return nil }
+
 // buffers limits the memory for the large requests and answers of each user, and takes this memory from the budget of
 // the node. A session that a peer relays has no user, so only the budget limits it.
 type buffers struct {
 	limit  int
 	wait   time.Duration // maximum time that a request waits for others to end
-	memory *memory.Account
+	memory Memory
 	// overdraft is for the sessions that have a write lock.
-	overdraft memory.Overdraft
+	overdraft Overdraft
 
 	mu   sync.Mutex     // guards the fields below
 	by   map[string]int // bytes by user

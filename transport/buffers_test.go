@@ -7,14 +7,12 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/rsqld/rsqld/db/memory"
 )
 
 // A user's large requests wait for each other, and not for those of others. One that waits for too long is refused.
 func TestBuffers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := buffers{limit: 10 << 20, wait: 10 * time.Second, memory: new(memory.Account)}
+		b := buffers{limit: 10 << 20, wait: 10 * time.Second, memory: unlimitedMemory{}}
 		take := func(user string, mib int) error { return b.acquire(t.Context(), user, mib<<20) }
 		for _, first := range []struct {
 			user string

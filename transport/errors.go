@@ -19,22 +19,22 @@ var (
 	ErrClosed = sqlconn.ErrClosed
 	// ErrUnreachable means that no node answers at an address. No request was sent.
 	ErrUnreachable = sqlconn.ErrUnreachable
-	// ErrNotConnected means that there is currently no connection with a peer.
-	ErrNotConnected = errors.New("not connected")
+	// errNotConnected means that there is currently no connection with a peer.
+	errNotConnected = errors.New("not connected")
 	// ErrLost means that an established connection was lost. The last requests may or may not have arrived.
 	ErrLost = sqlconn.ErrLost
 	// ErrRefused means that the other end refused the connection, because of the certificate, the version or a limit.
 	// Its log contains the reason.
 	ErrRefused = sqlconn.ErrRefused
-	// ErrCancelled means that a stream was cancelled and its connection is still open.
-	ErrCancelled = errors.New("stream cancelled")
-	// ErrFirstFrame means that the first frame of a stream was not complete in time.
-	ErrFirstFrame = sqlconn.ErrFirstFrame
+	// errCancelled means that a stream was cancelled and its connection is still open.
+	errCancelled = errors.New("stream cancelled")
+	// errFirstFrame means that the first frame of a stream was not complete in time.
+	errFirstFrame = sqlconn.ErrFirstFrame
 	// ErrFingerprint means that the answering node belongs to another cluster than the join token. No request was sent
 	// to it.
 	ErrFingerprint = errors.New("the answering node belongs to another cluster than the token")
-	// ErrSecret means that the answering node has not proved that it knows the join secret.
-	ErrSecret = errors.New("the node does not accept this join secret")
+	// errSecret means that the answering node has not proved that it knows the join secret.
+	errSecret = errors.New("the node does not accept this join secret")
 	// ErrKeyRefused means that a peer could not store the authority's key durably.
 	ErrKeyRefused = errors.New("the peer did not store the authority's key")
 	// ErrSnapshotRefused means that a peer refused a snapshot or could not install it.
@@ -80,7 +80,7 @@ func explain(err error) error {
 		if !stream.Remote {
 			return ErrClosed
 		}
-		return fmt.Errorf("%w by the other end with code %d", ErrCancelled, stream.ErrorCode)
+		return fmt.Errorf("%w by the other end with code %d", errCancelled, stream.ErrorCode)
 	case sqlconn.IsRefused(err):
 		return fmt.Errorf("%w: no process listens at its address anymore", ErrLost)
 	case errors.As(err, new(*quic.StatelessResetError)):
@@ -94,7 +94,7 @@ func explain(err error) error {
 	case errors.Is(err, quic.ErrTransportClosed), errors.Is(err, quic.ErrStreamClosed), errors.Is(err, quic.ErrServerClosed):
 		return ErrClosed
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return ErrFirstFrame
+		return errFirstFrame
 	}
 	return err
 }

@@ -45,7 +45,7 @@ func TestJoinSecret(t *testing.T) {
 		{right, ""}, {wrong, "different join secrets"}, {wrong, "different join secrets"}, {wrong, "different join secrets"}, {right, ""},
 	} {
 		answer, err := Ask(timeout(t), n.address(), test.secret, newJoin(), DialOptions{})
-		if test.says == "" && (err != nil || answer.Node != 2) || test.says != "" && (!errors.Is(err, ErrSecret) || !strings.Contains(err.Error(), test.says)) {
+		if test.says == "" && (err != nil || answer.Node != 2) || test.says != "" && (!errors.Is(err, errSecret) || !strings.Contains(err.Error(), test.says)) {
 			t.Errorf("got %v, %v, want %q", answer, err, test.says)
 		}
 	}
@@ -53,7 +53,7 @@ func TestJoinSecret(t *testing.T) {
 		t.Errorf("%d requests were answered instead of 2", requests.Load())
 	}
 	without := r.start(2, answering)
-	if _, err := Ask(timeout(t), without.address(), right, newJoin(), DialOptions{}); !errors.Is(err, ErrSecret) || !strings.Contains(err.Error(), "without --join-secret") {
+	if _, err := Ask(timeout(t), without.address(), right, newJoin(), DialOptions{}); !errors.Is(err, errSecret) || !strings.Contains(err.Error(), "without --join-secret") {
 		t.Errorf("a node without a secret: %v", err)
 	}
 }

@@ -65,7 +65,7 @@ func (o *outbox) post(m raft.Message) (first bool, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.closed {
-		return false, ErrNotConnected
+		return false, errNotConnected
 	}
 	if !o.busy && len(o.queue) == 0 && size <= directBytes {
 		if sent, err := o.direct(m); sent || err != nil {

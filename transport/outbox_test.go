@@ -193,7 +193,7 @@ func TestOutboxFull(t *testing.T) {
 func TestOutboxClosed(t *testing.T) {
 	o := openOutbox(t, newGate(), Limits{})
 	o.close()
-	if _, err := o.post(numbered(1, 1)); !errors.Is(err, ErrNotConnected) {
+	if _, err := o.post(numbered(1, 1)); !errors.Is(err, errNotConnected) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // Relay opens a session at a peer. OnSession of the peer serves it with this node as the Principal. Nothing is sent
-// before the first Flush. The error wraps ErrNotConnected if there is no connection.
+// before the first Flush. The error wraps errNotConnected if there is no connection.
 func (e *Endpoint) Relay(ctx context.Context, to raft.ID) (*Stream, error) {
 	s, err := e.openStream(ctx, to, peerpb.StreamHeader_KIND_RELAY)
 	if err != nil {
@@ -26,7 +26,7 @@ func (e *Endpoint) Relay(ctx context.Context, to raft.ID) (*Stream, error) {
 func (e *Endpoint) openStream(ctx context.Context, to raft.ID, kind peerpb.StreamHeader_Kind) (*Stream, error) {
 	l := e.linkTo(to)
 	if l == nil {
-		return nil, ErrNotConnected
+		return nil, errNotConnected
 	}
 	return l.openStream(ctx, kind)
 }
@@ -34,14 +34,14 @@ func (e *Endpoint) openStream(ctx context.Context, to raft.ID, kind peerpb.Strea
 func (l *link) openStream(ctx context.Context, kind peerpb.StreamHeader_Kind) (*Stream, error) {
 	e := l.endpoint
 	if !l.authentic() {
-		return nil, ErrNotConnected
+		return nil, errNotConnected
 	}
 	str, err := l.conn.OpenStreamSync(ctx)
 	if err != nil {
 		if ctx.Err() != nil {
 			return nil, fmt.Errorf("waiting for a free stream: %w", context.Cause(ctx))
 		}
-		return nil, fmt.Errorf("%w: %w", ErrNotConnected, explain(err))
+		return nil, fmt.Errorf("%w: %w", errNotConnected, explain(err))
 	}
 	s := newStream(e.ctx, l.conn, str)
 	if err := s.Send(e.header(l.peer, kind)); err != nil {

@@ -56,12 +56,12 @@ func TestRelayLosesConnection(t *testing.T) {
 	say(t, s, ping(1))
 	hear(t, s)
 	b.close()
-	if cause := awaitEnd(t, s.Context()); !errors.Is(cause, ErrLost) && !errors.Is(cause, ErrCancelled) {
+	if cause := awaitEnd(t, s.Context()); !errors.Is(cause, ErrLost) && !errors.Is(cause, errCancelled) {
 		t.Errorf("the cause is %v", cause)
 	}
 	await(t, "the connection to end", func() bool { return !a.Connected(2) })
 	_, err = a.Relay(timeout(t), 2)
-	if want := "opening a relay to node 2: not connected"; !errors.Is(err, ErrNotConnected) || err.Error() != want {
+	if want := "opening a relay to node 2: not connected"; !errors.Is(err, errNotConnected) || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)
 	}
 }
@@ -115,7 +115,7 @@ func TestOfferKey(t *testing.T) {
 	if err := a.OfferKey(timeout(t), 3, key); !errors.Is(err, ErrKeyRefused) {
 		t.Errorf("offering to a node that takes none: %v", err)
 	}
-	if err := a.OfferKey(timeout(t), 4, key); !errors.Is(err, ErrNotConnected) {
+	if err := a.OfferKey(timeout(t), 4, key); !errors.Is(err, errNotConnected) {
 		t.Errorf("offering to a node that is not there: %v", err)
 	}
 	ctx, cancel := context.WithCancelCause(t.Context())

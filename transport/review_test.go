@@ -84,7 +84,7 @@ func TestImpostorOfLaterMember(t *testing.T) {
 	impostor := r.start(2)
 	meet(t, a, impostor)
 	joined.Store(true)
-	if err := a.OfferKey(timeout(t), 2, r.authority.KeyDER()); !errors.Is(err, ErrNotConnected) {
+	if err := a.OfferKey(timeout(t), 2, r.authority.KeyDER()); !errors.Is(err, errNotConnected) {
 		t.Errorf("offering a key: %v", err)
 	}
 	if s, err := impostor.Relay(timeout(t), 1); err != nil {

@@ -278,7 +278,7 @@ func TestFirstFrameTimeout(t *testing.T) {
 		if _, err := endOf(s).Writer().Write([]byte{200}); err != nil {
 			t.Fatal(err)
 		}
-		if err := <-errs; !errors.Is(err, ErrFirstFrame) {
+		if err := <-errs; !errors.Is(err, errFirstFrame) {
 			t.Errorf("the session's first Recv: %v", err)
 		}
 		if err := s.Recv(new(sqlpb.ServerFrame)); err != io.EOF {

@@ -150,7 +150,7 @@ func TestSnapshotRefused(t *testing.T) {
 	if _, err := to.SendSnapshot(t.Context(), 1, &peerpb.SnapshotManifest{}, chunks{}); !errors.Is(err, ErrSnapshotRefused) {
 		t.Errorf("to a node that takes none: %v", err)
 	}
-	if _, err := to.SendSnapshot(t.Context(), 9, &peerpb.SnapshotManifest{}, chunks{}); !errors.Is(err, ErrNotConnected) {
+	if _, err := to.SendSnapshot(t.Context(), 9, &peerpb.SnapshotManifest{}, chunks{}); !errors.Is(err, errNotConnected) {
 		t.Errorf("to an unknown node: %v", err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/rsqld/rsqld/db/archive/archivepb"
+	"github.com/rsqld/rsqld/db/internal/archivepb"
 	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/snapshot"

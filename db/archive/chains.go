@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/rsqld/rsqld/db/archive/archivepb"
+	"github.com/rsqld/rsqld/db/internal/archivepb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 

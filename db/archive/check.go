@@ -10,7 +10,7 @@ import (
 	"path"
 	"slices"
 
-	"github.com/rsqld/rsqld/db/archive/archivepb"
+	"github.com/rsqld/rsqld/db/internal/archivepb"
 	"github.com/rsqld/rsqld/raft"
 )
 

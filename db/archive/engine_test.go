@@ -16,9 +16,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/rsqld/rsqld/db/archive/archivepb"
-	"github.com/rsqld/rsqld/db/command"
-	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/archivepb"
+	"github.com/rsqld/rsqld/db/internal/command"
+	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -69,10 +69,15 @@ func (n *node) found(versions ...model.Version) *node {
 	if len(versions) > 0 {
 		version = versions[0]
 	}
+	return n.foundWith(version.Execution())
+}
+
+func (n *node) foundWith(execution *sqlpb.Execution) *node {
+	n.Helper()
 	n.apply(&commandpb.Command{Body: &commandpb.Command_Bootstrap{Bootstrap: &commandpb.Bootstrap{
 		Cluster: []byte("0123456789abcdef"), Member: &commandpb.Member{Id: 1, Name: "n1", Address: "127.0.0.1:4001", PublicKey: []byte("key")},
 		Token:     &commandpb.MintToken{Id: []byte("standing"), Key: make([]byte, 32), Standing: true},
-		Authority: &commandpb.Authority{Number: 1, Certificate: []byte("authority")}, Execution: version.Execution(),
+		Authority: &commandpb.Authority{Number: 1, Certificate: []byte("authority")}, Execution: execution,
 	}}})
 	n.run("create table t(a integer primary key, b)")
 	return n

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rsqld/rsqld/db/archive/archivepb"
+	"github.com/rsqld/rsqld/db/internal/archivepb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rsqld/rsqld/db/archive/archivepb"
-	"github.com/rsqld/rsqld/db/command"
+	"github.com/rsqld/rsqld/db/internal/archivepb"
+	"github.com/rsqld/rsqld/db/internal/command"
 	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"

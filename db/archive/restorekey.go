@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/rsqld/rsqld/db/archive/archivepb"
+	"github.com/rsqld/rsqld/db/internal/archivepb"
 )
 
 const restoreKeys = "restore-key/"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 )
 
 // The archive has the restore key of each authority before its first snapshot, after a rotation, and after it was emptied.

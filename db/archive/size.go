@@ -4,7 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 
-	"github.com/rsqld/rsqld/db/archive/archivepb"
+	"github.com/rsqld/rsqld/db/internal/archivepb"
 	"github.com/rsqld/rsqld/snapshot"
 )
 

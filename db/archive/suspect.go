@@ -143,9 +143,9 @@ func (r *Restorer) checkSuspects(ctx context.Context, h *History, from raft.Inde
 		if first > each.Last || missing != nil || !h.isSuspect(p.base()) {
 			continue
 		}
-		r.Suspect = func(d model.Database, why error) {
+		r.Suspect = func(id model.DatabaseID, why error) {
 			last := each.Last
-			if s, exists := h.witness(first, []model.DatabaseID{d.ID}); exists {
+			if s, exists := h.witness(first, []model.DatabaseID{id}); exists {
 				last = min(last, s.Index-1)
 			}
 			gaps = append(gaps, fmt.Errorf("%w in epoch %s, at %s: %w; --accept-gaps-before %d accepts that",

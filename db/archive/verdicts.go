@@ -3,7 +3,7 @@ package archive
 import (
 	"context"
 
-	"github.com/rsqld/rsqld/db/archive/archivepb"
+	"github.com/rsqld/rsqld/db/internal/archivepb"
 	"github.com/rsqld/rsqld/db/internal/engine/verdict"
 	"github.com/rsqld/rsqld/raft"
 )

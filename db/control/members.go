@@ -30,7 +30,7 @@ type Node struct {
 	Free string `column:"free,null,optional"`
 	// Reads is the number of reads per second.
 	Reads *int64 `column:"reads,optional"`
-	// Voter comes from the configuration, so it is known even if the node is unreachable. It is nil before 0.4.0.
+	// Voter comes from the configuration, so it is known even if the node is unreachable.
 	Voter *bool `column:"voter,optional"`
 }
 

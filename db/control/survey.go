@@ -36,7 +36,7 @@ type Survey struct {
 
 // Warning describes something that an operator should change, and how.
 type Warning struct {
-	// Check is the name of the health check. Nodes before release 0.4.0 leave it empty.
+	// Check is the name of the health check.
 	Check string `json:"check,omitempty"`
 	// Node is the name of the member that it concerns, or empty for the whole cluster.
 	Node   string `json:"node,omitempty"`
@@ -56,7 +56,7 @@ type SurveyedNode struct {
 	Condition
 }
 
-// Condition is what a member says about itself. One with an earlier program says only what precedes Connected.
+// Condition is what a member says about itself.
 type Condition struct {
 	Role    string `json:"role"`
 	Version string `json:"version,omitempty"`
@@ -121,7 +121,7 @@ type ArchiveState struct {
 	Missing uint64 `json:"missing_entries"`
 	// Accepted reports that an administrator has acknowledged the incidents of all missing entries.
 	Accepted bool `json:"accepted,omitempty"`
-	// RecentGap reports a gap or an emptied archive that is not acknowledged. Before release 0.5.0, it lasts for a day.
+	// RecentGap reports a gap or an emptied archive that is not acknowledged.
 	RecentGap bool `json:"recent_gap,omitempty"`
 	// Error is that of the last attempt.
 	Error string `json:"error,omitempty"`

@@ -37,8 +37,8 @@ type Quarantine struct {
 	Unread error `json:"-"`
 }
 
-// ParseQuarantine decodes the content of QuarantineFile.
-func ParseQuarantine(text []byte) (q Quarantine, err error) {
+// parseQuarantine decodes the content of QuarantineFile.
+func parseQuarantine(text []byte) (q Quarantine, err error) {
 	if err := json.Unmarshal(text, &q); err != nil {
 		return Quarantine{}, err
 	}
@@ -96,7 +96,7 @@ func (d *Dir) Quarantine() (q Quarantine, found bool) {
 		return q, false
 	}
 	if err == nil {
-		q, err = ParseQuarantine(text)
+		q, err = parseQuarantine(text)
 	}
 	q.Unread = err
 	return q, true

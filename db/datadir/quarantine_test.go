@@ -18,7 +18,7 @@ func FuzzParseQuarantine(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
-		q, err := ParseQuarantine(text)
+		q, err := parseQuarantine(text)
 		if err != nil {
 			if !reflect.DeepEqual(q, Quarantine{}) {
 				t.Errorf("%q is refused (%v) and read as %+v", text, err, q)
@@ -32,7 +32,7 @@ func FuzzParseQuarantine(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		same, err := ParseQuarantine(written)
+		same, err := parseQuarantine(written)
 		again, failed := json.Marshal(same)
 		if err := errors.Join(err, failed); err != nil || string(again) != string(written) {
 			t.Errorf("%+v was written as %s and read as %+v: %v", q, written, same, err)

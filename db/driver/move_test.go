@@ -121,30 +121,6 @@ func TestSilentLearner(t *testing.T) {
 	}
 }
 
-// TestProbeOfOlderNode proves that a node which does not report its readiness gets sessions only if it is healthy.
-func TestProbeOfOlderNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFake(3)
-		for _, n := range f.nodes {
-			n.ready = nil
-		}
-		f.nodes[2].serve = refuses(sqlpb.Class_CLASS_STALE)
-		connector := f.open(t, Config{Spread: true}).connector
-		sessions := map[uint64]int{1: 1}
-		for range 5 {
-			synctest.Wait()
-			c, err := connector.Open(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
-			sessions[c.Node()]++
-		}
-		if sessions[1] != 3 || sessions[2] != 3 {
-			t.Errorf("the sessions are at %v", sessions)
-		}
-	})
-}
-
 // TestUnreachableMembers proves that no request of a client behind NAT waits for an advertised address, and that an idle Connector
 // does not probe.
 func TestUnreachableMembers(t *testing.T) {

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/httpapi/hrana"
-	"github.com/rsqld/rsqld/db/httpapi/rqlite"
-	"github.com/rsqld/rsqld/db/metric"
+	"github.com/rsqld/rsqld/db/httpapi/internal/hrana"
+	"github.com/rsqld/rsqld/db/httpapi/internal/rqlite"
+	"github.com/rsqld/rsqld/db/internal/metric"
 	"github.com/rsqld/rsqld/db/watch"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/identity"

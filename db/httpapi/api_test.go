@@ -202,7 +202,7 @@ func (s *service) await(path string, edit func(*http.Request), status int, part 
 func TestHealth(t *testing.T) {
 	var free atomic.Int64
 	free.Store(10 << 30)
-	s := serve(t, db.Config{DiskSpace: func() (int64, int64, error) { return free.Load(), 20 << 30, nil }}, httpapi.Options{})
+	s := serve(t, db.Machine{DiskSpace: func() (int64, int64, error) { return free.Load(), 20 << 30, nil }}.Apply(db.Config{}), httpapi.Options{})
 	s.expect("GET", "/healthz", nil, http.StatusOK, "ok")
 	s.await("/readyz", nil, http.StatusOK, "ready")
 	token := s.control("user", "add", "probe", "role=read")

@@ -79,7 +79,7 @@ var pathLiteral = regexp.MustCompile(`"(?:[A-Z]+ )?(/[\w{][\w{}$./-]*)"`)
 // A new route needs a decision about bound users.
 func TestAllRoutesAreKnown(t *testing.T) {
 	own, _ := filepath.Glob("*.go") // the patterns are valid
-	protocols, _ := filepath.Glob("*/*.go")
+	protocols, _ := filepath.Glob("internal/*/*.go")
 	found := make(map[string]bool)
 	for _, name := range slices.DeleteFunc(append(own, protocols...), func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
 		source, err := os.ReadFile(name)
@@ -120,7 +120,7 @@ func TestBoundUserSeesOneDatabase(t *testing.T) {
 	var free atomic.Int64
 	free.Store(10 << 30)
 	page := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
-	s := serve(t, db.Config{DiskSpace: func() (int64, int64, error) { return free.Load(), 20 << 30, nil }}, httpapi.Options{Console: page})
+	s := serve(t, db.Machine{DiskSpace: func() (int64, int64, error) { return free.Load(), 20 << 30, nil }}.Apply(db.Config{}), httpapi.Options{Console: page})
 	s.control("set", "changes.keep=1h")
 	operator := s.control("user", "add", "operator", "role=admin")
 	s.watch(operator) // nodes collect events and traces only while a page is open

@@ -98,7 +98,7 @@ type headerPlaces struct {
 }
 
 func (p *headerPlaces) wait(from netip.Addr) error {
-	timeout := time.After(HeaderTime)
+	timeout := time.After(headerTime)
 	for freed := p.take(from); freed != nil; freed = p.take(from) {
 		select {
 		case <-freed:

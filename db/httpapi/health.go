@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/rsqld/rsqld/db/control"
-	"github.com/rsqld/rsqld/db/metric"
+	"github.com/rsqld/rsqld/db/internal/metric"
 )
 
 // readyFor is how long the result of a readiness check is used for further requests, which need no credential.

@@ -195,7 +195,7 @@ type connection struct {
 
 // secure returns the connection if it does not use TLS, or a TLS connection after the handshake.
 func (c *connection) secure(ctx context.Context, config *tls.Config) (net.Conn, error) {
-	if err := c.SetDeadline(time.Now().Add(HeaderTime)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(headerTime)); err != nil {
 		return nil, err
 	}
 	first := make([]byte, 1)

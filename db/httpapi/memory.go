@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	budget "github.com/rsqld/rsqld/db/memory"
+	"github.com/rsqld/rsqld/transport"
 )
 
 const (
@@ -28,7 +28,7 @@ type sharedMemory struct {
 	working atomic.Int64
 	// held is the number of bytes that requests have from the backend.
 	held      atomic.Int64
-	overdraft budget.Overdraft
+	overdraft transport.Overdraft
 }
 
 // memory is the memory of a request for its body and for an answer that is complete before it is sent.

@@ -52,11 +52,11 @@ func TestSlowClients(t *testing.T) {
 		sent  string
 		limit time.Duration
 	}{
-		"silent":           {"", HeaderTime},
-		"TLS handshake":    {"\x16", HeaderTime},
-		"part of a header": {header[:20], HeaderTime},
-		"part of a body":   {header + "abc", StallTime + restTime + linger},
-		"reads nothing":    {header + "abcd", StallTime},
+		"silent":           {"", headerTime},
+		"TLS handshake":    {"\x16", headerTime},
+		"part of a header": {header[:20], headerTime},
+		"part of a body":   {header + "abc", stallTime + restTime + linger},
+		"reads nothing":    {header + "abcd", stallTime},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -110,7 +110,7 @@ func TestSlowHandler(t *testing.T) {
 			out, _ := newProgress(w, r)
 			defer out.end()
 			for range 2 {
-				time.Sleep(2 * StallTime)
+				time.Sleep(2 * stallTime)
 				io.WriteString(out, "part;")
 				out.Flush()
 			}

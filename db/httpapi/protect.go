@@ -10,14 +10,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rsqld/rsqld/db/httpapi/rqlite"
+	"github.com/rsqld/rsqld/db/httpapi/internal/rqlite"
 )
 
 const (
 	// MaxBodyBytes is the maximum size of the body of a request. A file for /db/load may be larger.
 	MaxBodyBytes = rqlite.MaxBody
-	// StallTime is the maximum time without progress while a client sends a body or receives an answer.
-	StallTime = 30 * time.Second
+	// stallTime is the maximum time without progress while a client sends a body or receives an answer.
+	stallTime = 30 * time.Second
 )
 
 // protectiveHeaders are sent with every response. The policy permits the scripts and styles that this node serves as files,

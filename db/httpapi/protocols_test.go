@@ -12,7 +12,6 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/httpapi"
-	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
 // serveThree starts three voters with their API. The others reach the first one over HTTPS, and the rest over HTTP.
@@ -184,34 +183,6 @@ func TestPathsOfSqld(t *testing.T) {
 	}
 	s.expect("GET", "/health", nil, http.StatusOK, "ok")
 	s.expect("GET", "/v1", nil, http.StatusOK, "")
-}
-
-// Execution version 2 commits a write and drops its large rows. No answer denies the write, and none repeats it.
-func TestExecutedWithoutRows(t *testing.T) {
-	s := serve(t, db.Config{}, httpapi.Options{})
-	token := s.control("user", "add", "app", "role=write")
-	for range model.NewestVersion - 2 {
-		s.control("upgrade", "back")
-	}
-	s.post("/db/execute", token, `["create table t(a)"]`)
-	const insert = `insert into t values(1) returning zeroblob(2000000)`
-	for i, test := range []struct {
-		path, body string
-		status     int
-		want       string
-	}{
-		{"/db/execute?queue", `["` + insert + `"]`, http.StatusOK, `{"results":[],"sequence_number":`},
-		{"/db/execute", `["` + insert + `", "select 1"]`, http.StatusOK, "was executed"},
-		{"/db/request", `["` + insert + `", "select 'next'"]`, http.StatusOK, `"values":[["next"]]`},
-		{"/db/request?transaction", `["select 1", "` + insert + `"]`, http.StatusOK, "was executed"},
-		{"/v1/execute", `{"stmt":{"sql":"` + insert + `"}}`, http.StatusInternalServerError, "RESPONSE_TOO_LARGE"},
-		{"/v2/pipeline", `{"requests":[{"type":"sequence","sql":"begin; ` + insert + `; commit"}]}`, http.StatusOK, "RESPONSE_TOO_LARGE"},
-	} {
-		if answer, body := s.post(test.path, token, test.body); answer.StatusCode != test.status || !strings.Contains(body, test.want) {
-			t.Errorf("%s: %s: %.500s", test.path, answer.Status, body)
-		}
-		s.expect("GET", "/db/query?q=select+count(*)+from+t", bearer(token), http.StatusOK, fmt.Sprintf("[[%d]]", i+1))
-	}
 }
 
 // A node that stops refuses new transactions of libSQL clients, and lets an open one commit.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	budget "github.com/rsqld/rsqld/db/memory"
+	budget "github.com/rsqld/rsqld/db/internal/memory"
 )
 
 const (

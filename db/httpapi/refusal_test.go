@@ -40,7 +40,7 @@ func TestRqliteWriteWithFullDisk(t *testing.T) {
 	var used atomic.Int64
 	const size = 20 << 30
 	space := func() (int64, int64, error) { return size - used.Load(), size, nil }
-	s := serve(t, db.Config{DiskSpace: space}, httpapi.Options{})
+	s := serve(t, db.Machine{DiskSpace: space}.Apply(db.Config{}), httpapi.Options{})
 	token := s.control("user", "add", "shop")
 	s.write(token, "default", "create table t(a)")
 	used.Store(size - 1<<20)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/httpapi/hrana"
+	"github.com/rsqld/rsqld/db/httpapi/internal/hrana"
 	"github.com/rsqld/rsqld/db/internal/explore"
 	"github.com/rsqld/rsqld/testcluster/whole"
 )

@@ -18,10 +18,10 @@ import (
 const (
 	// MaxHeaderBytes is the maximum size of the header of a request. The URL of /db/query may have 1 MiB.
 	MaxHeaderBytes = 16 << 10
-	// HeaderTime is the maximum duration of the TLS handshake, and that of the header of a request.
-	HeaderTime = 5 * time.Second
-	// KeepAliveTime is how long an idle connection stays open.
-	KeepAliveTime = 2 * time.Minute
+	// headerTime is the maximum duration of the TLS handshake, and that of the header of a request.
+	headerTime = 5 * time.Second
+	// keepAliveTime is how long an idle connection stays open.
+	keepAliveTime = 2 * time.Minute
 )
 
 // ServerConfig contains the parameters of a Server.
@@ -82,7 +82,7 @@ func Serve(socket net.Listener, handler http.Handler, config ServerConfig) (*Ser
 	for i := range s.http {
 		s.http[i] = &http.Server{
 			Handler: limitHeader(handler), MaxHeaderBytes: maxQueryBytes,
-			ReadHeaderTimeout: HeaderTime, IdleTimeout: KeepAliveTime,
+			ReadHeaderTimeout: headerTime, IdleTimeout: keepAliveTime,
 			ErrorLog:    slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 			BaseContext: func(net.Listener) context.Context { return base },
 		}

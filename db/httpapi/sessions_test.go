@@ -96,7 +96,7 @@ func (s *service) eventuallyUnauthorized(token, reason string) {
 func TestExpiry(t *testing.T) {
 	var ahead atomic.Int64
 	clock := func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
-	s := serve(t, db.Config{Clock: clock}, httpapi.Options{})
+	s := serve(t, db.Machine{Clock: clock}.Apply(db.Config{}), httpapi.Options{})
 	token := s.control("user", "add", "guest", "ttl=1h")
 	s.expect("GET", "/sql", statement(token, "select 1"), http.StatusOK, "1")
 	ahead.Store(int64(time.Hour))

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/rsqld/rsqld/db/httpapi/hrana"
+	"github.com/rsqld/rsqld/db/httpapi/internal/hrana"
 )
 
 const (

@@ -56,6 +56,12 @@ func TestLocalTimeOfDriver(t *testing.T) {
 		abroad := c.Follower()
 		moveToTokyo(abroad)
 		for _, version := range []string{"newest", "previous"} {
+			if version == "previous" {
+				if _, err := c.Leader().Control("upgrade", "back"); err != nil {
+					c.Fatal(err)
+				}
+				time.Sleep(time.Second) // the followers apply it
+			}
 			for range 3 {
 				for _, n := range c.Nodes() {
 					tryFirstRequests(c, n, version+" version, program in UTC", n == abroad)
@@ -68,10 +74,6 @@ func TestLocalTimeOfDriver(t *testing.T) {
 				}
 				c.Transfer()
 			}
-			if _, err := c.Leader().Control("upgrade", "back"); err != nil {
-				c.Fatal(err)
-			}
-			time.Sleep(time.Second) // the followers apply it
 		}
 	})
 }

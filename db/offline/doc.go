@@ -1,5 +1,5 @@
 // Package offline, which is for rsqld's own use, inspects and recovers the data directories of nodes that are not
-// running. The commands rsqld inspect, rsqld recover and rsqld migrate use it.
+// running, and restores archives. The commands rsqld inspect, recover, migrate and archive use it.
 //
 //   - [Inspect] reads the log of a node and reports damage, and [InspectDatabases] its databases. [AcceptLoss] repairs a
 //     damaged log without the missing entries.
@@ -8,11 +8,12 @@
 //   - [Migrate] converts the most advanced directory of a cluster of the first release, with the same result.
 //   - [ContinueAbove] plans for a restored cluster what [Recover] plans too: a jump above its former indexes.
 //   - [FinishRecovery] completes a recovery that was interrupted. Each start of a node calls it.
+//   - [RestoreArchive] computes the databases at a moment of an archive, without a node.
 //
 // After a crash, the databases of a node can be at different entries (Copy.Applied to Copy.Newest). No function discards an
 // entry that one of the survivor's databases contains, or continues with a log that cannot bring them to one moment.
 //
-// All functions lock the directory. The error wraps [datadir.ErrInUse] if the node is running. Inspect, Survey and
+// All functions lock the data directory. The error wraps [datadir.ErrInUse] if the node is running. Inspect, Survey and
 // Choose do not change the state of the node.
 //
 // # Damaged directories

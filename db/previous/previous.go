@@ -3,14 +3,15 @@ package previous
 import (
 	"sync"
 
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 //go:generate sh -c "for f in .go _unix.go _windows.go; do sed -f table.sed ../sqlite/newest${DOLLAR}f | gofmt >table${DOLLAR}f; done"
 
 // lastVersion is the newest execution version that uses the SQLite of this package.
-const lastVersion = 6
+const lastVersion = 10
 
 var library = sync.OnceValue(func() *sqlite.Library {
 	l, err := sqlite.NewLibrary(previous)
@@ -22,6 +23,6 @@ var library = sync.OnceValue(func() *sqlite.Library {
 
 // Versions returns the execution versions of both libraries, for db.Config.Versions. It panics if the replace directive
 // selects an SQLite whose structures rsqld cannot use.
-func Versions() []engine.Version {
-	return engine.Versions([]engine.Version{{Number: lastVersion, Library: library()}, engine.Newest()})
+func Versions() []db.ExecutionVersion {
+	return model.Versions([]db.ExecutionVersion{{Number: lastVersion, Library: library()}, model.Newest()})
 }

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -22,7 +22,7 @@ func check(t *testing.T, err error) {
 
 func TestVersions(t *testing.T) {
 	versions := Versions()
-	if len(versions) != engine.NewestVersion-1 {
+	if len(versions) != db.NewestExecution-1 {
 		t.Fatalf("the versions are %v, want all from 2 on", versions)
 	}
 	for i, v := range versions {

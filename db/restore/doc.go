@@ -1,5 +1,5 @@
 // Package restore, which is for rsqld's own use, sends a file to a cluster, which then replaces its whole database by
-// it. The file must have been prepared by engine.PrepareRestore.
+// it. The file must have been prepared by [Options.Prepare].
 //
 // An Inventory contains the rest of what a restore of all databases needs: limits, settings and users.
 //

@@ -27,13 +27,24 @@ type Inventory struct {
 	Predecessors [][]byte `json:"predecessors,omitempty"`
 }
 
+// DatabaseID identifies a database within one cluster. No later database of the same name has it.
+type DatabaseID = model.DatabaseID
+
+// DefaultID is the id of the database default.
+const DefaultID = model.DefaultID
+
 // Database is a database without its content.
 type Database struct {
-	Name     string           `json:"name"`
-	ID       model.DatabaseID `json:"id"`
-	MaxBytes int64            `json:"max_bytes,omitempty"`
+	Name     string     `json:"name"`
+	ID       DatabaseID `json:"id"`
+	MaxBytes int64      `json:"max_bytes,omitempty"`
 	// Settings contains its own ones, by their whole names.
 	Settings map[string]string `json:"settings,omitempty"`
+}
+
+// SettingsAs returns the settings of the database for a copy with another name.
+func (d Database) SettingsAs(name string) map[string]string {
+	return model.CopySettings(d.Settings, d.Name, name)
 }
 
 // User is a user with what recognizes its tokens.
@@ -45,6 +56,9 @@ type User struct {
 	Expires  time.Time `json:"expires,omitzero"`
 	Tokens   []Token   `json:"tokens,omitempty"`
 }
+
+// IsFirstAdmin reports whether every new cluster has a user of this name.
+func (u User) IsFirstAdmin() bool { return u.Name == system.FirstAdmin && u.Database == "" }
 
 // Token is the stored part of a user's token.
 type Token struct {

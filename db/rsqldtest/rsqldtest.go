@@ -21,7 +21,7 @@ func New(t testing.TB) *sql.DB {
 // NewNode is like New, but returns the node, for a test that needs several databases in one cluster.
 func NewNode(t testing.TB) *db.Node {
 	t.Helper()
-	config := db.Config{Data: t.TempDir(), Listen: "127.0.0.1:0", LogFiles: durable.Volatile(wal.OS())}
+	config := db.Machine{LogFiles: durable.Volatile(wal.OS())}.Apply(db.Config{Data: t.TempDir(), Listen: "127.0.0.1:0"})
 	node, err := db.Open(t.Context(), config)
 	if err != nil {
 		t.Fatalf("rsqldtest: opening a database: %v", err)

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rsqld/rsqld/db/memory"
+	"github.com/rsqld/rsqld/db/internal/memory"
 )
 
 // The option sets give the settings they promise, on a new file and on an old one.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rsqld/rsqld/db/memory"
+	"github.com/rsqld/rsqld/db/internal/memory"
 )
 
 // object returns a JSON object with so many members.

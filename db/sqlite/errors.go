@@ -9,8 +9,8 @@ import (
 var (
 	// ErrClosed is returned if the connection, or the connection of a statement, is closed.
 	ErrClosed = errors.New("sqlite connection is closed")
-	// ErrPanicked is returned after a call into SQLite has panicked. The connection cannot be used any more.
-	ErrPanicked = errors.New("the sqlite connection panicked before")
+	// errPanicked is returned after a call into SQLite has panicked. The connection cannot be used any more.
+	errPanicked = errors.New("the sqlite connection panicked before")
 	// errNoMemory reports that C memory is exhausted. Errors of statements have CodeNoMem instead.
 	errNoMemory = errors.New("out of memory")
 )
@@ -60,7 +60,6 @@ const (
 	CodeFull       = 13
 	CodeCantOpen   = 14
 	CodeProtocol   = 15
-	CodeEmpty      = 16
 	CodeSchema     = 17
 	CodeTooBig     = 18
 	CodeConstraint = 19

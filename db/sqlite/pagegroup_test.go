@@ -4,7 +4,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/rsqld/rsqld/db/memory"
+	"github.com/rsqld/rsqld/db/internal/memory"
 )
 
 // keptDescriptor is the memory of a closed connection's file, which SQLite keeps open while another one has locks.

@@ -43,7 +43,7 @@ func TestPanicked(t *testing.T) {
 			}
 			s.Release()
 			_, prepared := s.Step()
-			if errs := []error{c.Exec("SELECT 1"), prepared, c.Close()}; !errors.Is(errs[0], ErrPanicked) || !errors.Is(errs[1], ErrPanicked) || !errors.Is(errs[2], ErrPanicked) {
+			if errs := []error{c.Exec("SELECT 1"), prepared, c.Close()}; !errors.Is(errs[0], errPanicked) || !errors.Is(errs[1], errPanicked) || !errors.Is(errs[2], errPanicked) {
 				t.Errorf("got errors %v", errs)
 			}
 			mustExec(t, other, "INSERT INTO t VALUES (0)")

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rsqld/rsqld/db/memory"
+	"github.com/rsqld/rsqld/db/internal/memory"
 )
 
 // Operations that can process large values are counted, also those of triggers.

@@ -34,7 +34,7 @@ func (c *Conn) installSeries(o Options) error {
 	switch {
 	case o.ScannedSeries:
 		bestIndex = seriesBestIndex
-	case o.TypedSeries, c.lib.Extended.Planner.CopyValue == nil:
+	case o.TypedSeries:
 		connect, bestIndex = seriesConnectTyped, seriesBestSearch
 	}
 	return c.createTableFunction(seriesName, seriesModule, lib.Tsqlite3_module{

@@ -48,7 +48,7 @@ func ParseName(text string) (*Name, error) {
 	}
 	if n.file == "" || n.file == ":memory:" || isURI && keys.Get("mode") == "memory" || keys.Get("vfs") == "memdb" {
 		return nil, errors.New("rsqld has no database in memory: give the program the name of a file, and map it in " +
-			FilesVariable)
+			filesVariable)
 	}
 	if vfs := keys.Get("vfs"); vfs != "" && !strings.HasPrefix(vfs, "unix") && !strings.HasPrefix(vfs, "win32") {
 		return nil, Unsupported("the key vfs")

@@ -26,7 +26,7 @@ func resolve(t *testing.T, text string) (string, error) {
 func TestFiles(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
-	t.Setenv(FilesVariable, "a.db=rsqld://h1,h2/a?spread=true; x/a.db=rsqld://h/x\n"+
+	t.Setenv(filesVariable, "a.db=rsqld://h1,h2/a?spread=true; x/a.db=rsqld://h/x\n"+
 		filepath.Join(dir, "my file=1.db")+"=rsqld://h/m;twice.db=rsqld://h/1;twice.db=rsqld://h/2;")
 	for _, test := range []struct{ name, want string }{
 		{"var/a.db", "rsqld://h1,h2/a?spread=true"},
@@ -57,7 +57,7 @@ func TestCommand(t *testing.T) {
 	if err := os.WriteFile(script, []byte(text), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv(FilesVariable, "/a1=rsqld://h/first")
+	t.Setenv(filesVariable, "/a1=rsqld://h/first")
 	t.Setenv(commandVariable, script)
 	for name, want := range map[string]string{
 		"/a1": "rsqld://h/first", "/a2": "rsqld://h/a2", "/b": "does not begin with rsqld://", "/c": "no such tenant",
@@ -135,7 +135,7 @@ func TestErrorsHaveNoToken(t *testing.T) {
 		{"", "rsqld:/" + token + "@h"},
 		{"", token + "@h"},
 	} {
-		t.Setenv(FilesVariable, test.files)
+		t.Setenv(filesVariable, test.files)
 		name, err := ParseName(test.name)
 		if err == nil {
 			_, err = Open(t.Context(), name, nil, nil)

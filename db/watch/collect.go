@@ -182,7 +182,7 @@ func (f *followed) unreachable(now time.Time) string {
 	switch {
 	case f.failed != nil:
 		return fmt.Sprintf("%s cannot be reached: %v", f.Name, f.failed)
-	case now.Sub(cmp.Or(f.heard, f.since)) >= SilentTime:
+	case now.Sub(cmp.Or(f.heard, f.since)) >= silentTime:
 		return f.Name + " does not answer"
 	}
 	return ""

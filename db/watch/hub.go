@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// HistoryTime is how long a Hub keeps frames for pages that are opened later.
-	HistoryTime = 5 * time.Minute
+	// historyTime is how long a Hub keeps frames for pages that are opened later.
+	historyTime = 5 * time.Minute
 	// maxRecent is the number of frames that a page may be behind. After that it receives the full state again.
 	maxRecent = 50
 	// maxEvents is the maximum number of events in the full state.
@@ -69,7 +69,7 @@ type Hub struct {
 	state   Frame         // the full state
 	recent  [][]byte      // the newest frames
 	count   uint64        // of all frames
-	past    []pastFrame   // the frames of HistoryTime, not more than two a second unless something happened
+	past    []pastFrame   // the frames of historyTime, not more than two a second unless something happened
 }
 
 type pastFrame struct {
@@ -188,7 +188,7 @@ func (h *Hub) publish(f Frame, keeps bool) {
 	if last := len(h.past) - 1; keeps || last < 0 || now.Sub(h.past[last].at) >= RestInterval {
 		h.past = append(h.past, pastFrame{now, text})
 	}
-	old := slices.IndexFunc(h.past, func(f pastFrame) bool { return now.Sub(f.at) < HistoryTime })
+	old := slices.IndexFunc(h.past, func(f pastFrame) bool { return now.Sub(f.at) < historyTime })
 	h.past = slices.Delete(h.past, 0, max(old, 0))
 	close(h.changed)
 	h.changed = make(chan struct{})

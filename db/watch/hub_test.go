@@ -80,7 +80,7 @@ func TestHub(t *testing.T) {
 		began = time.Now()
 		for f := next(t, page); f.Lost[2] == ""; f = next(t, page) {
 		}
-		if took := time.Since(began); took > SilentTime+2*Interval {
+		if took := time.Since(began); took > silentTime+2*Interval {
 			t.Errorf("the silence of a member was noticed after %v", took)
 		}
 		source.down.Store(0)
@@ -101,7 +101,7 @@ func TestHistory(t *testing.T) {
 		slow := hub.Open()
 		defer slow.Close()
 		next(t, slow)
-		time.Sleep(2 * HistoryTime)
+		time.Sleep(2 * historyTime)
 		if f := next(t, slow); !f.Full {
 			t.Errorf("a page that is far behind receives %+v", f)
 		}
@@ -117,10 +117,10 @@ func TestHistory(t *testing.T) {
 			t.Fatal(err)
 		}
 		last := len(past.History) - 1
-		if covered := time.Duration(past.History[last].Time-past.History[0].Time) * time.Millisecond; covered > HistoryTime || covered < HistoryTime-time.Second {
+		if covered := time.Duration(past.History[last].Time-past.History[0].Time) * time.Millisecond; covered > historyTime || covered < historyTime-time.Second {
 			t.Errorf("the history covers %v", covered)
 		}
-		if most := int(HistoryTime / RestInterval); last > most {
+		if most := int(historyTime / RestInterval); last > most {
 			t.Errorf("the history has %d frames, more than %d", last+1, most)
 		}
 	})

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// JournalSize is the number of events that a node keeps.
-const JournalSize = 200
+// journalSize is the number of events that a node keeps.
+const journalSize = 200
 
 // Event is a sentence about something that has happened.
 type Event struct {
@@ -25,7 +25,7 @@ type Event struct {
 // nothing while it works.
 type Journal struct {
 	mu      sync.Mutex // guards the fields below
-	records []record   // a ring after JournalSize records
+	records []record   // a ring after journalSize records
 	count   uint64     // of all records
 	// election is the time since which the node takes part in an election, or zero.
 	election time.Time
@@ -59,10 +59,10 @@ func (j *Journal) add(r record) {
 			j.election = r.at
 		}
 	}
-	if len(j.records) < JournalSize {
+	if len(j.records) < journalSize {
 		j.records = append(j.records, r)
 	} else {
-		j.records[j.count%JournalSize] = r
+		j.records[j.count%journalSize] = r
 	}
 	j.count++
 }
@@ -71,13 +71,13 @@ func (j *Journal) add(r record) {
 func (j *Journal) Since(count, node uint64, name func(id string) string) ([]Event, uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.count > JournalSize {
-		count = max(count, j.count-JournalSize)
+	if j.count > journalSize {
+		count = max(count, j.count-journalSize)
 	}
 	var events []Event
 	own := strconv.FormatUint(node, 10)
 	for ; count < j.count; count++ {
-		r := &j.records[count%JournalSize]
+		r := &j.records[count%journalSize]
 		r.values["node"] = own // some parts of a node do not know its id
 		if kind, text := r.sentence(name); text != "" {
 			events = append(events, Event{At: r.at.UnixMilli(), Node: node, Kind: kind, Text: text})

@@ -51,10 +51,10 @@ func TestJournal(t *testing.T) {
 		if strings.Join(got, "\n") != strings.Join(want, "\n") {
 			t.Errorf("the events are:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
-		for range 2 * JournalSize {
+		for range 2 * journalSize {
 			log.Info("node is up")
 		}
-		if events, _ := j.Since(count, 2, func(id string) string { return id }); len(events) != JournalSize {
+		if events, _ := j.Since(count, 2, func(id string) string { return id }); len(events) != journalSize {
 			t.Errorf("%d events are kept", len(events))
 		}
 	})

@@ -12,7 +12,7 @@ import (
 )
 
 // world runs handlers in one goroutine and in virtual time: the disk, the network and the applier are events of a heap.
-// It shows that a Handler needs nothing else; testcluster/sim is the simulator that looks for faults.
+// It shows that a Handler needs nothing else; testcluster/internal/sim is the simulator that looks for faults.
 type world struct {
 	now    time.Time
 	random *rand.Rand

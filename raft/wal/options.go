@@ -19,10 +19,10 @@ const (
 	// MinSegmentSize and MaxSegmentSize bound Options.SegmentSize.
 	MinSegmentSize = 16 << 10
 	MaxSegmentSize = 1 << 30
-	// DefaultCacheBytes is the default of Options.CacheBytes.
-	DefaultCacheBytes = 8 << 20
-	// DefaultMaxEntry is the default of the setting log.max_entry.
-	DefaultMaxEntry = 64 << 20
+	// defaultCacheBytes is the default of Options.CacheBytes.
+	defaultCacheBytes = 8 << 20
+	// defaultMaxEntry is the default of the setting log.max_entry.
+	defaultMaxEntry = 64 << 20
 	// MaxRecord is the maximum size of a record, which contains all writes of one Append. It limits the size of a
 	// segment, so that offsets and lengths fit in 32 bits.
 	MaxRecord = 1 << 30
@@ -82,8 +82,8 @@ func (o Options) withDefaults() (Options, error) {
 		o.Schedule = func(after time.Duration, do func()) { time.AfterFunc(after, do) }
 	}
 	o.SegmentSize = cmp.Or(o.SegmentSize, DefaultSegmentSize)
-	o.CacheBytes = cmp.Or(o.CacheBytes, DefaultCacheBytes)
-	o.MaxEntry = cmp.Or(o.MaxEntry, DefaultMaxEntry)
+	o.CacheBytes = cmp.Or(o.CacheBytes, defaultCacheBytes)
+	o.MaxEntry = cmp.Or(o.MaxEntry, defaultMaxEntry)
 	switch {
 	case o.Dir == "":
 		return o, errors.New("the log needs a directory")

@@ -11,9 +11,11 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/archive"
-	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/internal/spelling"
-	"github.com/rsqld/rsqld/shell/repl"
+	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/offline"
+	"github.com/rsqld/rsqld/db/restore"
+	"github.com/rsqld/rsqld/db/sqltext"
+	"github.com/rsqld/rsqld/shell/internal/repl"
 )
 
 // archivedEvent is an event and the history that contains it.
@@ -79,7 +81,7 @@ func (e *Environment) selectBoundDatabase(ctx context.Context, j *archiveJob) er
 	if err != nil {
 		return err
 	}
-	if own, knows := session.(interface{ Database() string }); knows && own.Database() != engine.DefaultDatabase {
+	if own, knows := session.(interface{ Database() string }); knows && own.Database() != driver.DefaultDatabase {
 		j.cluster.database = own.Database()
 	}
 	return errors.Join(session.Close(), cluster.Close())
@@ -87,9 +89,9 @@ func (e *Environment) selectBoundDatabase(ctx context.Context, j *archiveJob) er
 
 // chooseDatabase returns the database that has a name at a restored moment. The error, or a note, leads to the other databases
 // that have had the name.
-func (e *Environment) chooseDatabase(ctx context.Context, j *archiveJob, set *engine.Set, name string) (engine.Database, error) {
-	d, exists := set.Lookup(name)
-	if name == engine.DefaultDatabase {
+func (e *Environment) chooseDatabase(ctx context.Context, j *archiveJob, restored *offline.Restored, name string) (restore.Database, error) {
+	d, exists := restored.Lookup(name)
+	if name == driver.DefaultDatabase {
 		return d, nil
 	}
 	events, err := e.readEvents(ctx, j.restorer.Store, j.histories)
@@ -102,7 +104,7 @@ func (e *Environment) chooseDatabase(ctx context.Context, j *archiveJob, set *en
 		case event.Name != name || exists && event.Database == d.ID:
 		case event.Drop:
 			others = append(others, j.describeDrop(event))
-		case event.history == j.history && event.Index > set.Applied():
+		case event.history == j.history && event.Index > restored.Index:
 			others = append(others, fmt.Sprintf("a database %s was created later, by entry %d at %s", name, event.Index, event.Time.Format(time.RFC3339)))
 		}
 	}
@@ -116,15 +118,15 @@ func (e *Environment) chooseDatabase(ctx context.Context, j *archiveJob, set *en
 		}
 		return d, nil
 	}
-	names := namesOf(set.Databases())
-	text := fmt.Sprintf("there is no database %s after entry %d, only %s", name, set.Applied(), repl.SomeNames(names))
-	if similar := spelling.Nearest(name, names); others == nil && similar != "" {
+	names := namesOf(restored.Databases)
+	text := fmt.Sprintf("there is no database %s after entry %d, only %s", name, restored.Index, repl.SomeNames(names))
+	if similar := sqltext.Nearest(name, names); others == nil && similar != "" {
 		text += fmt.Sprintf("; did you mean %s?", similar)
 	}
 	return d, errors.New(strings.Join(append([]string{text}, others...), "\n"))
 }
 
-func namesOf(databases []engine.Database) (names []string) {
+func namesOf(databases []restore.Database) (names []string) {
 	for _, d := range databases {
 		names = append(names, d.Name)
 	}
@@ -159,13 +161,13 @@ func commandLine(words ...string) string {
 }
 
 // checkDatabases checks the content of all databases. Its error names each one that is damaged.
-func checkDatabases(ctx context.Context, set *engine.Set, progress *stageProgress) (damage error) {
-	for _, d := range set.Databases() {
-		backup, err := backUp(ctx, set, d, progress)
+func checkDatabases(ctx context.Context, restored *offline.Restored, progress *stageProgress) (damage error) {
+	for _, d := range restored.Databases {
+		backup, err := backUp(ctx, restored, d, progress)
 		if err == nil {
 			err = backup.Close()
 		}
-		if err != nil && !isDamage(err) {
+		if err != nil && !offline.IsDamage(err) {
 			return err
 		}
 		damage = errors.Join(damage, err)
@@ -173,25 +175,11 @@ func checkDatabases(ctx context.Context, set *engine.Set, progress *stageProgres
 	return damage
 }
 
-// isDamage reports whether an error of backUp concerns only the content of its database.
-func isDamage(err error) bool {
-	return errors.Is(err, engine.ErrBackupDamaged) || engine.Damaged(err) || errors.Is(err, archive.ErrSuspect)
-}
-
 // backUp returns the checked content of a database. The caller must close it.
-func backUp(ctx context.Context, set *engine.Set, d engine.Database, progress *stageProgress) (backup *engine.Export, err error) {
-	database, err := set.Engine(d.ID)
-	if outage := set.Outage(d.ID); outage != nil && outage.Entry() != 0 {
-		return nil, fmt.Errorf("database %s cannot execute entry %d; restore it with --index %d: %w",
-			d.Name, outage.Entry(), outage.Entry()-1, engine.ErrBackupDamaged)
-	} else if outage != nil {
-		return nil, fmt.Errorf("database %s was damaged or missing in each snapshot that leads to this moment: %w", d.Name, engine.ErrBackupDamaged)
-	}
-	if err == nil {
-		backup, err = database.Export(ctx, func(s engine.BackupState) { progress.backup(d.Name, s) })
-	}
+func backUp(ctx context.Context, restored *offline.Restored, d restore.Database, progress *stageProgress) (*offline.Export, error) {
+	backup, err := restored.Export(ctx, d, progress.set)
 	if err != nil {
-		return nil, fmt.Errorf("database %s: %w", d.Name, err)
+		return nil, err
 	}
 	for _, warning := range backup.Warnings {
 		progress.printf("warning: database %s: %s\n", d.Name, warning)

@@ -83,7 +83,7 @@ func TestArchiveRestoreChecksSpace(t *testing.T) {
 		parent := t.TempDir()
 		w := withNodes("archive restore " + store + " --data " + filepath.Join(parent, "new"))
 		w.Configure = func(c *db.Config) {
-			c.DiskSpace = func() (int64, int64, error) { return free, 1 << 30, nil }
+			db.MachineOf(c).DiskSpace = func() (int64, int64, error) { return free, 1 << 30, nil }
 		}
 		return w, parent
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/shell/repl"
+	"github.com/rsqld/rsqld/shell/internal/repl"
 )
 
 // lossyCluster reports an unknown outcome for each restore. If takesEffect is set, it executes the restore first.

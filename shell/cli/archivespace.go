@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/rsqld/rsqld/db"
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/offline"
 )
 
 // A restore with --data has each database twice: in the directory of the restore, and in the new node. It is refused
@@ -23,12 +23,12 @@ const (
 )
 
 func freeSpaceOf(config db.Config) func(dir string) (int64, error) {
-	return func(dir string) (free int64, err error) {
-		if config.DiskSpace != nil {
-			free, _, err = config.DiskSpace()
-		} else {
-			free, _, err = engine.DiskSpace(dir)
-		}
+	space := db.MachineOf(&config).DiskSpace
+	if space == nil {
+		return offline.FreeSpace
+	}
+	return func(string) (int64, error) {
+		free, _, err := space()
 		return free, err
 	}
 }

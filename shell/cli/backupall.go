@@ -9,7 +9,7 @@ import (
 
 	"github.com/rsqld/rsqld/shell/internal/backupdir"
 	"github.com/rsqld/rsqld/shell/internal/clusterbackup"
-	"github.com/rsqld/rsqld/shell/repl"
+	"github.com/rsqld/rsqld/shell/internal/repl"
 )
 
 // backUpAll saves all databases of a cluster in a directory.

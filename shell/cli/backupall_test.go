@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/shell/repl"
+	"github.com/rsqld/rsqld/shell/internal/repl"
 )
 
 // token runs a command that prints a token, and returns the flag for it.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/rsqld/rsqld/internal/spelling"
-	"github.com/rsqld/rsqld/shell/repl"
+	"github.com/rsqld/rsqld/db/sqltext"
+	"github.com/rsqld/rsqld/shell/internal/repl"
 )
 
 // Exit codes.
@@ -115,7 +115,7 @@ func findCommand(name string) (command, error) {
 	if advice := adviceFor(name, commandEquivalents); advice != "" {
 		return command{}, usageError("unknown command %q; %s", name, advice)
 	}
-	if near := spelling.Nearest(name, commandNames()); near != "" {
+	if near := sqltext.Nearest(name, commandNames()); near != "" {
 		return command{}, usageError("unknown command %q; did you mean %s?", name, near)
 	}
 	if strings.ContainsAny(name, "./") {
@@ -132,7 +132,7 @@ func checkAction(args []string, usage string, actions []string) error {
 	case slices.Contains(actions, args[0]):
 		return nil
 	}
-	if near := spelling.Nearest(args[0], actions); near != "" {
+	if near := sqltext.Nearest(args[0], actions); near != "" {
 		return usageError("unknown action %q; did you mean %s?", args[0], near)
 	}
 	return usageError("unknown action %q; the actions are %s", args[0], strings.Join(actions, ", "))

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db"
 )
 
 var completionShells = []string{"bash", "zsh", "fish"}
@@ -60,7 +60,7 @@ func (c command) flagWords(yield func(name, words string) bool) {
 // settingWords returns the beginnings of the arguments of set.
 func settingWords() string {
 	var words []string
-	for _, s := range engine.DescribeSettings() {
+	for _, s := range db.DescribeSettings() {
 		if !s.OfDatabase {
 			words = append(words, s.Name+"=")
 		}

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/shell/repl"
+	"github.com/rsqld/rsqld/db/control"
+	"github.com/rsqld/rsqld/shell/internal/repl"
 )
 
 // databaseActions are the values of the first argument.
@@ -53,13 +53,13 @@ func parseDatabase(o *repl.Database, args []string, maxSize string) (err error) 
 	case o.Action == "limit" && len(args) < 3:
 		return usageError("a database and a size are required; usage: rsqld database limit NAME SIZE|off")
 	case o.Action == "limit":
-		o.MaxBytes, err = engine.ParseSizeLimit(args[2])
+		o.MaxBytes, err = control.ParseSizeLimit(args[2])
 	case len(args) < 2:
 		return usageError("no database given; usage: rsqld database %s NAME", o.Action)
 	case len(args) > 2:
 		return usageError("unexpected argument %q; usage: rsqld database %s NAME", args[2], o.Action)
 	case maxSize != "":
-		o.MaxBytes, err = engine.ParseSizeLimit(maxSize)
+		o.MaxBytes, err = control.ParseSizeLimit(maxSize)
 	}
 	if err == nil && o.From != "" {
 		err = repl.CheckDatabaseName(o.From)

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db"
 )
 
 // A default of sessions applies to reads and writes, for one database or for the cluster. Copies keep those of their
@@ -42,7 +42,7 @@ func TestSessionDefaults(t *testing.T) {
 	o.must("database create fork --from shop")
 	expect("fork", true)
 	status, _ := o.must("sql -c .status")
-	mustContain(t, status, append(engine.SettingsOf("fork"), "fork|always-concurrent")...)
+	mustContain(t, status, append(db.SettingsOf("fork"), "fork|always-concurrent")...)
 	o.must("database drop fork --yes")
 	o.must("database create fork")
 	expect("fork", false)

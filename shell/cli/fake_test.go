@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/shell/repl"
+	"github.com/rsqld/rsqld/shell/internal/repl"
 )
 
 // world is an Environment with fake streams, variables, signals and a fake cluster.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/shell/repl"
+	"github.com/rsqld/rsqld/shell/internal/repl"
 	"github.com/rsqld/rsqld/transport/identity"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/control"
 )
 
 // choice is the value of a flag that accepts one of several words.
@@ -79,7 +79,7 @@ type byteSize int64
 
 // Set implements pflag.Value.
 func (s *byteSize) Set(text string) error {
-	n, err := engine.ParseSize(text)
+	n, err := control.ParseSize(text)
 	if err == nil {
 		*s = byteSize(n)
 	}

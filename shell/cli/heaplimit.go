@@ -9,7 +9,7 @@ import (
 	"runtime/metrics"
 	"time"
 
-	"github.com/rsqld/rsqld/db/memory"
+	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/transport"
 )
 
@@ -20,9 +20,9 @@ import (
 // of the garbage collector. If GOMEMLIMIT is set, it is not changed, and the default does not exceed it.
 func limitMemory(limit int64) int64 {
 	if os.Getenv("GOMEMLIMIT") != "" {
-		return cmp.Or(limit, max(memory.Least, min(memory.Default(), debug.SetMemoryLimit(-1))))
+		return cmp.Or(limit, max(db.MinMemory, min(db.DefaultMemory(), debug.SetMemoryLimit(-1))))
 	}
-	limit = cmp.Or(limit, memory.Default())
+	limit = cmp.Or(limit, db.DefaultMemory())
 	debug.SetMemoryLimit(heapLimit(limit, 0))
 	return limit
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/rsqld/rsqld/db/control"
-	"github.com/rsqld/rsqld/shell/repl"
+	"github.com/rsqld/rsqld/shell/internal/repl"
 )
 
 // maxAcknowledged is the number of incidents that one command acknowledges at most, which is the length of the list.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/shell/repl"
+	"github.com/rsqld/rsqld/shell/internal/repl"
 )
 
 // An address on the command line keeps the user and the database of a DSN in RSQLD_ADDR. But a script may also mean to

@@ -3,13 +3,11 @@ package cli
 import (
 	"bytes"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
 )
@@ -21,13 +19,6 @@ func stopped(t *testing.T, id raft.ID, entries raft.Index, voters ...raft.ID) (d
 	cluster := [16]byte{1, 2}
 	node := fmt.Sprintf(`{"format":1,"cluster":"%x","node":%d,"name":"n%[2]d","address":"127.0.0.1:1"}`, cluster, id)
 	writeFile(t, dir, "node.json", node)
-	e, err := engine.Open(engine.Config{Dir: filepath.Join(dir, "db"), Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := e.Close(); err != nil {
-		t.Fatal(err)
-	}
 	w, err := wal.Create(wal.Options{Dir: filepath.Join(dir, "wal"), Cluster: cluster, Node: id, Seed: 1})
 	if err != nil {
 		t.Fatal(err)

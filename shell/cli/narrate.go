@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db"
-	"github.com/rsqld/rsqld/internal/spelling"
+	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/raft/replica"
-	"github.com/rsqld/rsqld/shell/repl"
+	"github.com/rsqld/rsqld/shell/internal/repl"
 	"github.com/rsqld/rsqld/testcluster"
 )
 
@@ -55,7 +55,7 @@ func (n *narrator) run(ctx context.Context, args []string) error {
 	verb, known := verbs[args[0]]
 	if !known {
 		names := []string{"kill", "restart", "partition", "heal", "slow", "add", "learner"}
-		if near := spelling.Nearest(args[0], names); near != "" {
+		if near := sqltext.Nearest(args[0], names); near != "" {
 			return fmt.Errorf("unknown .demo %q; did you mean %s?", args[0], near)
 		}
 		return fmt.Errorf("unknown .demo %q; there are %s", args[0], strings.Join(names, ", "))

@@ -12,7 +12,6 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/archive"
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -47,7 +46,7 @@ func foreignNode(t *testing.T, version uint32) (_ db.Config, store string) {
 	if err != nil || library.Fingerprint() == sqlite.Newest.Fingerprint() {
 		t.Fatalf("the library is not altered: %v", err)
 	}
-	dir, versions := t.TempDir(), []engine.Version{{Number: version, Library: library}}
+	dir, versions := t.TempDir(), []db.ExecutionVersion{{Number: version, Library: library}}
 	return db.Config{Data: t.TempDir(), Archive: archive.Directory(dir), Versions: versions}, fileURL(dir)
 }
 
@@ -57,8 +56,7 @@ func TestArchiveOfOtherPlatform(t *testing.T) {
 		value, refusal string
 	}{
 		{11, "sin(2)", ""}, {11, "exp(2)", "calls exp()"},
-		{7, "sqrt(2)", ""}, {7, "sin(2)", ""}, {7, "exp(2)", "calls exp()"},
-		{6, "sqrt(2)", ""}, {6, "exp(2)", "calls exp()"},
+		{10, "sqrt(2)", ""}, {10, "sin(2)", ""}, {10, "exp(2)", "calls exp()"},
 	} {
 		t.Run(fmt.Sprint(test.version, "/", test.value), func(t *testing.T) {
 			t.Parallel()
@@ -90,7 +88,7 @@ func TestArchiveOfOtherPlatform(t *testing.T) {
 
 func TestRestoreFromOtherPlatform(t *testing.T) {
 	t.Parallel()
-	config, store := foreignNode(t, engine.NewestVersion)
+	config, store := foreignNode(t, db.NewestExecution)
 	backup, dump := filepath.Join(t.TempDir(), "b.db"), filepath.Join(t.TempDir(), "d.sql")
 	const check = `-c "select count(*) from t indexed by i where exp(x) > 0 and p = pow(exp(exp(x)), 2)"`
 	atNode(t, config, `sql -c "create table t(x, p as (pow(exp(exp(x)), 2)) stored, v as (exp(-x)) unique);`+

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/archive"
-	"github.com/rsqld/rsqld/db/engine"
 )
 
 // progressInterval is the time between two lines of progress.
@@ -60,12 +59,4 @@ func (p *stageProgress) objects(done archive.Progress) {
 		stage += fmt.Sprintf(", at entry %d", done.Index)
 	}
 	p.set(stage)
-}
-
-func (p *stageProgress) backup(database string, s engine.BackupState) {
-	if s.Stage == engine.BackupReady {
-		p.set("the database " + database + " is checked")
-	} else {
-		p.set(string(s.Stage) + " the database " + database)
-	}
 }

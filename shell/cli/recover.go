@@ -13,7 +13,7 @@ import (
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/offline"
 	"github.com/rsqld/rsqld/raft"
-	"github.com/rsqld/rsqld/shell/repl"
+	"github.com/rsqld/rsqld/shell/internal/repl"
 )
 
 // maxCopies is the maximum number of data directories, which equals that of the members of a cluster.

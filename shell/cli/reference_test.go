@@ -17,8 +17,6 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/archive"
-	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/db/metric"
 )
 
 const referencePage = "../../docs/reference.md"
@@ -169,7 +167,7 @@ func writeSettings(w io.Writer) {
 		"default, and `.status` in the shell shows them.\n"+
 		"A duration is written like `500ms`, `10m` or `24h`, or in whole days, like `7d`.",
 		"setting", "default", "values", "meaning")
-	for _, s := range engine.DescribeSettings() {
+	for _, s := range db.DescribeSettings() {
 		writeRow(w, quoted(s.Name), cmp.Or(s.Default, "empty"), s.Values, s.Meaning)
 	}
 }
@@ -209,7 +207,7 @@ func referenceNode(t *testing.T) *db.Node {
 
 func writeMetrics(t *testing.T, w io.Writer) {
 	writeHead(w, "## Metrics\n\n[Monitoring](metrics.md) explains how to collect them.", "metric", "kind", "description")
-	kinds := map[metric.Kind]string{metric.Counter: "counter", metric.Gauge: "gauge", metric.Distributed: "histogram"}
+	kinds := []string{"counter", "gauge", "histogram"} // in the order of their constants
 	for _, f := range referenceNode(t).Metrics() {
 		name := f.Name
 		if len(f.Labels) > 0 {
@@ -222,14 +220,14 @@ func writeMetrics(t *testing.T, w io.Writer) {
 // TestSettings proves that help lists the settings of a new cluster with their defaults, and the values that it accepts.
 func TestSettings(t *testing.T) {
 	listed := make(map[string]string)
-	for _, s := range engine.DescribeSettings() {
+	for _, s := range db.DescribeSettings() {
 		if !s.OfDatabase {
 			listed[s.Name] = s.Default
 			checkValues(t, s)
 		}
 	}
 	status := referenceNode(t).Status()
-	for _, name := range []string{engine.SettingMaxRows, engine.SettingMaxSteps, engine.SettingMaxBytes} {
+	for _, name := range []string{"sql.max_rows", "sql.max_steps", "sql.max_bytes"} {
 		status.Settings[name] = "off" // their numbers do not bind long writes
 	}
 	if !maps.Equal(listed, status.Settings) {
@@ -238,10 +236,11 @@ func TestSettings(t *testing.T) {
 }
 
 // checkValues proves that a setting accepts its words and its bounds, and no number beyond them.
-func checkValues(t *testing.T, s engine.SettingHelp) {
+func checkValues(t *testing.T, s db.SettingHelp) {
 	accepts := func(value string) bool {
-		plain, err := engine.SettingsInBytes(map[string]string{s.Name: value})
-		return err == nil && engine.CheckSettings(plain) == nil
+		// Open checks the settings before the address, and so starts no node.
+		_, err := db.Open(t.Context(), db.Config{Data: t.TempDir(), Listen: "no address", Settings: map[string]string{s.Name: value}})
+		return strings.Contains(fmt.Sprint(err), "--listen")
 	}
 	for part := range strings.SplitSeq(s.Values, ", ") {
 		for i, bound := range strings.Split(strings.TrimSuffix(part, " or more"), " to ") {

@@ -67,7 +67,7 @@ func (s *selection) selectTarget(flags *pflag.FlagSet, lookup func(string) (stri
 		variables.remove("token", "cred", "login")
 	}
 	if variables["token"] != "" {
-		delete(variables, "cred") // the images before 0.4.0 set it in every container
+		delete(variables, "cred")
 	}
 	if replaced, isSet := lookup("RSQLD_ADDR"); isSet && line.has("addr") && !line.hasUser() {
 		s.inherited = inherit(replaced, line, variables)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/control"
-	"github.com/rsqld/rsqld/shell/repl"
+	"github.com/rsqld/rsqld/shell/internal/repl"
 )
 
 // These limits keep the status on one screen. That of healings applies to each node.

@@ -13,7 +13,7 @@ func TestToken(t *testing.T) {
 		stdout, says string
 	}{
 		{[]string{"token"}, 0, "token\n", ""},
-		{[]string{"token", "--learner", "--rotate", "--ttl", "2d"}, 0, "token learner rotate ttl=48h0m0s\n", ""},
+		{[]string{"token", "--learner", "--rotate", "--ttl", "2d"}, 0, "token learner rotate ttl=2d\n", ""},
 		{[]string{"token", "list"}, 0, "x\ntoken list\n", ""},
 		{[]string{"token", "revoke", "0123"}, 0, "x\ntoken revoke 0123\n", ""},
 		{[]string{"token", "revoke"}, 2, "", "no token given"},

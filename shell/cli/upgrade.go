@@ -6,7 +6,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/rsqld/rsqld/shell/repl"
+	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/shell/internal/repl"
 )
 
 func upgradeCommand() command {
@@ -15,7 +16,7 @@ func upgradeCommand() command {
 		define: func(flags *pflag.FlagSet) action {
 			t := anyMember()
 			t.flags(flags)
-			back := flags.Bool("back", false, "return to the previous version, so that the previous program can be started again")
+			back := flags.Bool("back", false, "return to the previous version, so that the previous release can be started again")
 			return func(ctx context.Context, e *Environment, _ []string) error {
 				o := repl.Call{Name: "upgrade"}
 				if *back {
@@ -23,7 +24,8 @@ func upgradeCommand() command {
 				}
 				err := e.perform(ctx, t, repl.Options{}, o)
 				if err == nil && *back {
-					fmt.Fprintln(e.Stderr, "next: start the previous program on one node after the other. The setting cluster.upgrade is now manual.")
+					fmt.Fprintf(e.Stderr, "next: start release %s on one node after the other. "+
+						"The setting cluster.upgrade is now manual.\n", db.PreviousVersion)
 				}
 				return err
 			}

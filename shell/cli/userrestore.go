@@ -7,7 +7,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/restore"
 	"github.com/rsqld/rsqld/shell/internal/clusterbackup"
-	"github.com/rsqld/rsqld/shell/repl"
+	"github.com/rsqld/rsqld/shell/internal/repl"
 )
 
 const keepTokensUsage = "keep the tokens that were valid at the restored moment"

@@ -4,8 +4,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-
-	"github.com/rsqld/rsqld/db/engine"
 )
 
 func TestScriptsKeepCarriageReturns(t *testing.T) {
@@ -86,16 +84,12 @@ func TestRestoreAllRefreshesStaging(t *testing.T) {
 	source.withDatabases("ann")
 	mustContain(t, refresh().output(t, 1), "ann: failed: the name belongs to another database now")
 
-	for range engine.NewestVersion - 6 {
-		staging.must("upgrade --back")
-	}
-	for i, line := range []string{"nodes", "database drop bob --yes", "upgrade --back"} {
+	for i, line := range []string{"nodes", "database drop bob --yes"} {
 		staging.must(line)
 		if status, _ := staging.must("sql -c .status"); strings.Count(status, "restore.origin.") != 2-i {
 			t.Errorf("the status after %s is\n%s", line, status)
 		}
 	}
-	staging.must("restore --all --yes --same-owner " + dir) // the earlier version records nothing
 }
 
 func TestNameIsReusedDuringRestore(t *testing.T) {

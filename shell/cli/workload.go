@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/shell/repl"
+	"github.com/rsqld/rsqld/shell/internal/repl"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"hash"
+	"io"
 	"io/fs"
 	"log/slog"
 	"math/rand/v2"
@@ -26,11 +26,11 @@ import (
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/offline"
+	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/shell/cli"
 	"github.com/rsqld/rsqld/testcluster"
-	"github.com/rsqld/rsqld/transport/wire"
 )
 
 var (
@@ -286,18 +286,7 @@ func (d *drill) compare(h *archive.History) (equal int) {
 		if m.index < first {
 			continue // before the archive began
 		}
-		e, err := r.Restore(d.Context(), h, archive.Target{Index: m.index})
-		if err != nil {
-			d.Fatalf("restoring entry %d: %v", m.index, err)
-		}
-		sink := hasher{Hash: sha256.New()}
-		if _, err := e.Query(d.Context(), engine.SessionValues{}, rows, nil, &sink); err != nil {
-			d.Fatal(err)
-		}
-		if err := e.Close(); err != nil {
-			d.Fatal(err)
-		}
-		if [sha256.Size]byte(sink.Sum(nil)) == m.hash {
+		if d.hashAt(&r, h, m.index) == m.hash {
 			equal++
 		} else {
 			d.Errorf("the rows after entry %d differ from those of the cluster", m.index)
@@ -346,21 +335,32 @@ func (d *drill) inspect() {
 	}
 }
 
-// hasher is a sink that hashes rows as moment does.
-type hasher struct {
-	hash.Hash
-	columns int
-}
-
-func (h *hasher) Columns(columns []engine.Column) error {
-	h.columns = len(columns)
-	return nil
-}
-
-func (h *hasher) Row(packed []byte) error {
-	rows, err := wire.DecodeRows(packed, h.columns, 1)
-	if err == nil {
-		fmt.Fprintln(h, rows[0]...)
+// hashAt restores an entry, and hashes its rows as moment does.
+func (d *drill) hashAt(r *archive.Restorer, h *archive.History, index raft.Index) [sha256.Size]byte {
+	must := func(err error) {
+		if err != nil {
+			d.Fatalf("restoring entry %d: %v", index, err)
+		}
 	}
-	return err
+	restored, err := offline.RestoreArchive(d.Context(), r, h, archive.Target{Index: index})
+	must(err)
+	export, err := restored.Export(d.Context(), restored.Databases[0], func(string) {})
+	must(err)
+	content, err := io.ReadAll(io.NewSectionReader(export, 0, export.Bytes))
+	file := filepath.Join(d.TempDir(), "restored")
+	must(errors.Join(err, export.Close(), restored.Close(), os.WriteFile(file, content, 0o600)))
+	conn, err := sqlite.Open(file, sqlite.Options{})
+	must(err)
+	stmt, _, err := conn.Prepare(rows)
+	must(err)
+	hash := sha256.New()
+	for {
+		more, err := stmt.Step()
+		if must(err); !more {
+			break
+		}
+		fmt.Fprintln(hash, stmt.ColumnInt64(0), stmt.ColumnText(1))
+	}
+	must(errors.Join(stmt.Finalize(), conn.Close(), os.Remove(file)))
+	return [sha256.Size]byte(hash.Sum(nil))
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -179,15 +178,8 @@ func TestAdministrationWithAbsentLearner(t *testing.T) {
 		c.Node(2).Stop()
 		c.restartAll()
 		admin := c.Client(c.Leader().number)
-		for range engine.NewestVersion - 6 {
-			c.must(admin.Control("upgrade", "back"))
-		}
-		if admin.Control("set", "cluster.remove_learners_after=1h") == nil {
-			c.Error("the previous execution version stores a setting that its program cannot read")
-		}
-		for range engine.NewestVersion - 6 {
-			c.must(admin.Control("upgrade"))
-		}
+		c.must(admin.Control("upgrade", "back"))
+		c.must(admin.Control("upgrade"))
 		for _, after := range []string{"off", "1h"} {
 			c.must(admin.Control("set", "cluster.remove_learners_after="+after))
 			hashes, err := control.New(admin.Conn().Control).Verify(c.Context())

@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db"
-	"github.com/rsqld/rsqld/db/engine"
-	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -48,10 +46,6 @@ func (n *Node) restartAs(name string) {
 	n.Start()
 }
 
-func version5(_ int, config *db.Config) {
-	config.Versions = []engine.Version{{Number: 5, Library: sqlite.Newest}}
-}
-
 // A machine with the address of a member in its settings waits while that member runs, gets no vote while it is away,
 // and is removed when it returns, also by another leader.
 func TestCopiedSettings(t *testing.T) {
@@ -67,10 +61,12 @@ func TestCopiedSettings(t *testing.T) {
 
 func (c *Cluster) copySettings(name string, leader *Node) {
 	owner, copied := c.Node(3), c.AddNode()
-	config := db.Config{
+	config := db.Machine{
+		PacketConn: c.Network.open(copied.socket()),
+		DialSocket: c.Network.Socket,
+	}.Apply(db.Config{
 		Data: c.TempDir(), Name: name, Advertise: owner.Address(), Token: c.token, Join: []string{c.Node(1).Address()},
-		PacketConn: c.Network.open(copied.socket()), DialSocket: c.Network.Socket,
-	}
+	})
 	brief, cancel := context.WithTimeout(c.Context(), 3*time.Second)
 	defer cancel()
 	if _, err := db.Open(brief, config); err == nil || !strings.Contains(err.Error(), "is still connected") {
@@ -197,28 +193,5 @@ func TestRename(t *testing.T) {
 		}
 		c.Node(2).restartAs("n2")
 		c.awaitMembers("n1 n2 db2", 1, 2, 3)
-	})
-}
-
-// A cluster that is not upgraded yet replaces a node with a numbered name, and postpones a new name.
-func TestNamesBeforeUpgrade(t *testing.T) {
-	t.Parallel()
-	old := true
-	configure := func(node int, config *db.Config) {
-		if config.DefaultName = "data"; old {
-			version5(node, config)
-		}
-	}
-	Start(t, Options{Configure: configure}, func(c *Cluster) {
-		c.Node(3).loseDisk()
-		c.Node(3).Start()
-		c.awaitMembers("data data-2 data-3", 1, 2, 4)
-		old = false
-		c.Node(2).restartAs("db2")
-		time.Sleep(5 * time.Second)
-		c.awaitMembers("data data-2 data-3", 1, 2, 4)
-		c.Node(1).restartAs("")
-		c.Node(3).restartAs("")
-		c.awaitMembers("data db2 data-3", 1, 2, 4)
 	})
 }

@@ -13,7 +13,7 @@ import (
 // work executes requests of every kind with all clients.
 func (c *Cluster) work(clients ...*Client) {
 	c.Helper()
-	for _, kind := range Kinds {
+	for _, kind := range allKinds {
 		for _, client := range clients {
 			if err := client.Do(kind, patience); err != nil {
 				c.Errorf("%s: %v", kind, err)

@@ -3,8 +3,11 @@ package whole
 import (
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"maps"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,7 +16,9 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/archive"
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/offline"
+	"github.com/rsqld/rsqld/db/restore"
+	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // TestBadDisk proves that one bad disk spoils neither the good copies nor the archive. Each seed spoils one copy of a
@@ -223,11 +228,11 @@ func (b *badDisk) compareArchive(names []string) {
 	restorer := archive.Restorer{
 		Store: b.store, Program: db.ArchiveProgram(nil), Dir: b.TempDir(), Logger: slog.New(slog.DiscardHandler),
 	}
-	set, err := restorer.RestoreSet(b.Context(), history, archive.Target{})
+	restored, err := offline.RestoreArchive(b.Context(), &restorer, history, archive.Target{})
 	b.must(err)
-	defer func() { b.must(set.Close()) }()
+	defer func() { b.must(restored.Close()) }()
 	for _, name := range names {
-		got, err := b.restored(set, name)
+		got, err := b.restored(restored, name)
 		if err != nil || !slices.Equal(got, []string{b.model[name].String()}) {
 			b.Errorf("violation: %s in the archive has %q, want %q: %v", name, got, b.model[name], err)
 		}
@@ -235,17 +240,18 @@ func (b *badDisk) compareArchive(names []string) {
 }
 
 // restored reads the account in a checked backup of a restored database.
-func (b *badDisk) restored(set *engine.Set, name string) (_ []string, err error) {
-	e, err := set.Engine(engine.DatabaseID(b.ids[name]))
+func (b *badDisk) restored(from *offline.Restored, name string) (_ []string, err error) {
+	d := restore.Database{ID: restore.DatabaseID(b.ids[name]), Name: name}
+	export, err := from.Export(b.Context(), d, func(string) {})
 	if err != nil {
 		return nil, err
 	}
-	backup, err := e.Backup(b.Context(), func(engine.BackupState) {})
-	if err != nil {
+	content, err := io.ReadAll(io.NewSectionReader(export, 0, export.Bytes))
+	file := filepath.Join(b.TempDir(), "restored")
+	if err := errors.Join(err, export.Close(), os.WriteFile(file, content, 0o600)); err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, backup.Close()) }()
-	conn, err := backup.Open()
+	conn, err := sqlite.Open(file, sqlite.Options{})
 	if err != nil {
 		return nil, err
 	}

@@ -112,7 +112,7 @@ func TestSmallDiskIsNamed(t *testing.T) {
 	configure := func(node int, config *db.Config) {
 		config.LogSegmentBytes, config.LogKeepBytes, config.Learner = 16<<10, 16<<10, node > 1
 		if node > 1 {
-			config.DiskSpace = func() (int64, int64, error) { return free.Load(), 4 << 20, nil }
+			db.MachineOf(config).DiskSpace = func() (int64, int64, error) { return free.Load(), 4 << 20, nil }
 		}
 	}
 	Run(t, Options{Nodes: 1, Configure: configure}, func(c *Cluster) {

@@ -12,14 +12,14 @@ import (
 func TestCertificates(t *testing.T) {
 	const lifetime, off = 20 * time.Second, time.Minute
 	learner := func(node int, config *db.Config) {
-		config.CertificateLifetime, config.Learner = lifetime, node == 4
+		db.MachineOf(config).CertificateLifetime, config.Learner = lifetime, node == 4
 	}
 	Run(t, Options{Nodes: 4, Configure: learner}, func(c *Cluster) {
 		work := func(d time.Duration, nodes ...int) {
 			for begun := time.Now(); time.Since(begun) < d; time.Sleep(lifetime / 5) {
 				for _, n := range nodes {
 					client := c.Client(n) // opens a new connection
-					c.must(client.Do(Single, 5*time.Second))
+					c.must(client.Do(kindSingle, 5*time.Second))
 					client.Close()
 				}
 			}

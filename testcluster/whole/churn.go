@@ -14,7 +14,7 @@ import (
 const churnName = "passing"
 
 // churnKinds contains the kinds of the requests of Churn.
-var churnKinds = []Kind{Single, Atomic, Transaction, Concurrent, Latest}
+var churnKinds = []Kind{kindSingle, kindAtomic, kindTransaction, kindConcurrent, kindLatest}
 
 // churn is the state of Churn. Each life of the database has its own client and Ledger.
 type churn struct {
@@ -123,7 +123,7 @@ func (ch *churn) write(client *Client) {
 func (ch *churn) restore(client *Client) bool {
 	// After an acknowledged write, no earlier one with an unknown outcome can still take effect.
 	settle := func() bool {
-		return client.insist("writing", func(context.Context) error { return client.Do(Single, attemptTime) })
+		return client.insist("writing", func(context.Context) error { return client.Do(kindSingle, attemptTime) })
 	}
 	var backup *Backup
 	if !settle() || !client.insist("making a backup", func(context.Context) (err error) { backup, err = client.Backup(); return err }) {
@@ -141,7 +141,7 @@ func (ch *churn) restore(client *Client) bool {
 
 // check compares the database with its ledger.
 func (ch *churn) check(client *Client) bool {
-	client.ledger.add([]*write{{client: client.name, kind: Single, begun: time.Now(), names: []string{formerRow}, err: errNeverRun}})
+	client.ledger.add([]*write{{client: client.name, kind: kindSingle, begun: time.Now(), names: []string{formerRow}, err: errNeverRun}})
 	return client.insist("checking", func(ctx context.Context) error {
 		results, err := client.execute(ctx, driver.Request{SQL: inventory, Level: driver.LevelLinearizable})
 		if err == nil {

@@ -19,16 +19,16 @@ func (c *Cluster) setClocks(ahead time.Duration) {
 func TestSuspendedClient(t *testing.T) {
 	Run(t, Options{Seed: 1}, func(c *Cluster) {
 		var suspended []*Client
-		for range Kinds {
+		for range allKinds {
 			suspended = append(suspended, c.Client())
 		}
 		other := c.Client()
 		for minute := range 70 { // by the clocks of the nodes, not of the clients
 			c.setClocks(time.Duration(minute) * time.Minute)
-			c.must(other.Do(Single, patience))
+			c.must(other.Do(kindSingle, patience))
 		}
 		commit := func() raft.Index { return c.Leader().db.Status().Raft.Commit }
-		for i, kind := range Kinds {
+		for i, kind := range allKinds {
 			before, begun := commit(), time.Now()
 			err := suspended[i].Do(kind, patience)
 			if entries := commit() - before; err != nil || time.Since(begun) > time.Second || entries > 10 {
@@ -44,7 +44,7 @@ func TestClocksJump(t *testing.T) {
 		client := c.Client()
 		for _, ahead := range []time.Duration{2 * time.Hour, 0, -2 * time.Hour, 1000 * time.Hour, 0} {
 			c.setClocks(ahead)
-			for _, kind := range Kinds {
+			for _, kind := range allKinds {
 				begun := time.Now()
 				if err := client.Do(kind, patience); err != nil || time.Since(begun) > time.Second {
 					c.Errorf("%s takes %v with clocks that are %v ahead: %v", kind, time.Since(begun), ahead, err)
@@ -59,7 +59,7 @@ func TestSuspendedCluster(t *testing.T) {
 	Run(t, Options{Seed: 1}, func(c *Cluster) {
 		client := c.Client()
 		for range 2 {
-			for _, kind := range Kinds {
+			for _, kind := range allKinds {
 				if err := client.Do(kind, patience); err != nil {
 					c.Errorf("%s: %v", kind, err)
 				}

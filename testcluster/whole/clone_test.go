@@ -25,12 +25,12 @@ func TestClone(t *testing.T) {
 		client := c.Client()
 		for _, n := range []*Node{c.Follower(), c.Leader()} {
 			clone := n.Clone()
-			c.must(client.Do(Single, time.Minute))
+			c.must(client.Do(kindSingle, time.Minute))
 			clone.Start()
 			if stays := n.Settle(clone); stays != n {
 				c.Errorf("%v ended instead of its clone", n)
 			}
-			c.must(client.Do(Single, time.Minute))
+			c.must(client.Do(kindSingle, time.Minute))
 		}
 	})
 }
@@ -43,16 +43,16 @@ func TestCloneTakesPlace(t *testing.T) {
 			n := from(c)
 			client := c.Client(c.others(n)...)
 			clone := n.Clone()
-			c.must(client.Do(Single, time.Minute))
+			c.must(client.Do(kindSingle, time.Minute))
 			c.Network.Cut(Apart(n.number), 0)
 			clone.Start()
 			c.Eventually("clone to take part", func() bool { return clone.db.Status().Raft.Leader != 0 })
-			c.must(client.Do(Single, time.Minute))
+			c.must(client.Do(kindSingle, time.Minute))
 			c.Network.Heal()
 			if stays := n.Settle(clone); stays != clone {
 				c.Errorf("%v ended instead of the original", clone)
 			}
-			c.must(client.Do(Single, time.Minute))
+			c.must(client.Do(kindSingle, time.Minute))
 		})
 	}
 }
@@ -74,7 +74,7 @@ func TestCloneAtOnce(t *testing.T) {
 				})
 			})
 			client := c.Client(stays.number)
-			c.must(client.Do(Single, time.Minute))
+			c.must(client.Do(kindSingle, time.Minute))
 			client.Close()
 		}
 	})

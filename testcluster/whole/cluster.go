@@ -20,7 +20,6 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/testcluster/machine"
 	"github.com/rsqld/rsqld/transport/identity"
@@ -122,7 +121,7 @@ func Run(t *testing.T, o Options, test func(*Cluster)) {
 	configure := o.Configure
 	o.Configure = func(node int, config *db.Config) {
 		if node == 1 {
-			config.Settings = map[string]string{engine.SettingLightSteps: strconv.Itoa(lightSteps)}
+			config.Settings = map[string]string{"sql.light_steps": strconv.Itoa(lightSteps)}
 		}
 		if configure != nil {
 			configure(node, config)

@@ -91,7 +91,7 @@ func TestLongTransactionKeepsTheLock(t *testing.T) {
 				c.must(client.Exec(text))
 			}
 			written := make(chan error, 1)
-			go func() { written <- other.Do(Single, patience) }()
+			go func() { written <- other.Do(kindSingle, patience) }()
 			if time.Sleep(held); len(written) > 0 {
 				c.Errorf("another client writes after %q", long)
 			}

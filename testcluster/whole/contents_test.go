@@ -27,7 +27,7 @@ func TestFullText(t *testing.T) {
 			if _, err := client.execute(c.Context(), undone); err == nil {
 				c.Error("a request that violates a constraint succeeds")
 			}
-			c.must(client.Do(Transaction, time.Minute))
+			c.must(client.Do(kindTransaction, time.Minute))
 			exec("insert into r(what) select rowid from f where f match 'apple' order by rank limit 1", "insert into f(f) values('rebuild')")
 			n := c.Follower()
 			n.Kill()
@@ -51,7 +51,7 @@ func TestOddFile(t *testing.T) {
 				c.must(conn.Exec(schema + ";" + text))
 				c.must(conn.Close())
 				client := c.Client()
-				backup, err := OpenBackup(c.Context(), path)
+				backup, err := openBackup(c.Context(), path)
 				if err == nil {
 					err = client.Restore(backup, nil)
 				}

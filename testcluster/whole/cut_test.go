@@ -16,7 +16,7 @@ func TestCutAfterEveryFrame(t *testing.T) {
 		for _, moves := range []bool{false, true} {
 			t.Run(fmt.Sprintf("relayed=%v,moves=%v", relayed, moves), func(t *testing.T) {
 				Run(t, Options{Seed: 1}, func(c *Cluster) {
-					for _, kind := range Kinds {
+					for _, kind := range allKinds {
 						for _, direction := range []Direction{ToNode, ToClient} {
 							for spared := 0; c.cut(kind, direction, spared, relayed, moves); spared++ {
 							}
@@ -29,7 +29,7 @@ func TestCutAfterEveryFrame(t *testing.T) {
 }
 
 // repeated contains the kinds of requests that a driver repeats, so that a lost answer causes no error.
-var repeated = []Kind{Single, Returning, Heavy, Atomic, Table, Drop, Failing, Rebuild, Read, Latest}
+var repeated = []Kind{kindSingle, kindReturning, kindHeavy, kindAtomic, kindTable, kindDrop, kindFailing, kindRebuild, kindRead, kindLatest}
 
 // cut interrupts a request after some frames. It reports whether the request had that many frames.
 func (c *Cluster) cut(kind Kind, direction Direction, spared int, relayed, moves bool) bool {
@@ -39,7 +39,7 @@ func (c *Cluster) cut(kind Kind, direction Direction, spared int, relayed, moves
 	}
 	client := c.Client(at.number, 1+at.number%3)
 	defer client.Close()
-	if err := client.Do(Single, patience); err != nil {
+	if err := client.Do(kindSingle, patience); err != nil {
 		c.Errorf("the write before the request %s: %v", kind, err)
 	}
 	var then func()
@@ -53,7 +53,7 @@ func (c *Cluster) cut(kind Kind, direction Direction, spared int, relayed, moves
 		c.Errorf("%s, whose first frame %v is lost: %v", kind, direction, err)
 	}
 	c.Logf("%s, cut after %d frames %v (%v): %v", kind, spared, direction, happened, err)
-	for _, next := range []Kind{Returning, Read} {
+	for _, next := range []Kind{kindReturning, kindRead} {
 		if err := client.Do(next, patience); err != nil {
 			c.Errorf("%s after %s, cut after %d frames %v: %v", next, kind, spared, direction, err)
 		}
@@ -66,8 +66,8 @@ func (c *Cluster) cut(kind Kind, direction Direction, spared int, relayed, moves
 func TestSilenceAfterEveryPacket(t *testing.T) {
 	const packets = 6
 	for name, way := range map[string]func(leader, follower int) Way{
-		"answers":          func(int, int) Way { return ToClients },
-		"requests":         func(int, int) Way { return FromClients },
+		"answers":          func(int, int) Way { return toClients },
+		"requests":         func(int, int) Way { return fromClients },
 		"relayed answers":  func(leader, follower int) Way { return Between(leader, follower) },
 		"relayed requests": func(leader, follower int) Way { return Between(follower, leader) },
 	} {
@@ -76,7 +76,7 @@ func TestSilenceAfterEveryPacket(t *testing.T) {
 				t.Skip("too long for -short")
 			}
 			Run(t, Options{Seed: 1}, func(c *Cluster) {
-				for _, kind := range Kinds {
+				for _, kind := range allKinds {
 					leader, follower := c.Leader().number, c.Follower().number
 					client := c.Client(follower, leader)
 					for spared := range packets {
@@ -84,7 +84,7 @@ func TestSilenceAfterEveryPacket(t *testing.T) {
 						// The ledger records failures.
 						_ = client.Do(kind, 500*time.Millisecond)
 						c.Network.Heal()
-						if err := client.Do(Returning, patience); err != nil {
+						if err := client.Do(kindReturning, patience); err != nil {
 							c.Errorf("the write after the request %s, of which %d packets arrived: %v", kind, spared, err)
 						}
 					}

@@ -18,7 +18,7 @@ func TestEachNodeLacksAnotherFile(t *testing.T) {
 	Run(t, Options{Databases: names}, func(c *Cluster) {
 		var ids []uint64
 		for i, name := range names {
-			c.must(c.ClientWith(driver.Config{Database: name}).Do(Single, patience))
+			c.must(c.ClientWith(driver.Config{Database: name}).Do(kindSingle, patience))
 			ids = append(ids, c.Node(i+1).DatabaseID(name))
 		}
 		for i, n := range c.Nodes() {
@@ -29,7 +29,7 @@ func TestEachNodeLacksAnotherFile(t *testing.T) {
 			n.Start()
 		}
 		for _, name := range names {
-			c.must(c.ClientWith(driver.Config{Database: name}).Do(Single, patience))
+			c.must(c.ClientWith(driver.Config{Database: name}).Do(kindSingle, patience))
 			for _, n := range c.Nodes() {
 				n.DatabaseID(name)
 			}
@@ -43,11 +43,11 @@ func TestOlderFileOfSoleNode(t *testing.T) {
 	Run(t, Options{Nodes: 1, Databases: []string{"a"}}, func(c *Cluster) {
 		n, client := c.Node(1), c.ClientWith(driver.Config{Database: "a"})
 		id, image := n.DatabaseID("a"), n.Image()
-		c.must(errors.Join(client.Do(Transaction, patience), client.Do(Single, patience)))
+		c.must(errors.Join(client.Do(kindTransaction, patience), client.Do(kindSingle, patience)))
 		n.Stop()
 		n.Damage(Older, id, 0, image)
 		n.Start()
-		c.must(client.Do(Latest, patience))
+		c.must(client.Do(kindLatest, patience))
 	})
 }
 
@@ -60,11 +60,11 @@ func TestLostDatabase(t *testing.T) {
 			t.Parallel()
 			Run(t, Options{Nodes: nodes, Databases: []string{"a", "b"}}, func(c *Cluster) {
 				client, neighbour := c.ClientWith(driver.Config{Database: "a"}), c.ClientWith(driver.Config{Database: "b"})
-				c.must(errors.Join(client.Do(Single, patience), c.Admin().Control("user", "add", "shop", "database=a")))
+				c.must(errors.Join(client.Do(kindSingle, patience), c.Admin().Control("user", "add", "shop", "database=a")))
 				backup, err := client.Backup()
 				c.must(err)
 				loseEverywhere(c, "a")
-				c.must(errors.Join(neighbour.Do(Transaction, patience), neighbour.Do(Latest, patience)))
+				c.must(errors.Join(neighbour.Do(kindTransaction, patience), neighbour.Do(kindLatest, patience)))
 				for _, sql := range []string{"select count(*) from t", insert("refused")} {
 					ctx, cancel := context.WithTimeout(c.Context(), patience)
 					_, err := collect(client.Conn().Execute(ctx, driver.Request{SQL: sql}))
@@ -72,7 +72,7 @@ func TestLostDatabase(t *testing.T) {
 						c.Errorf("%s: %v", sql, err)
 					}
 				}
-				c.must(errors.Join(client.Restore(backup, nil), client.Do(Latest, patience)))
+				c.must(errors.Join(client.Restore(backup, nil), client.Do(kindLatest, patience)))
 				if err := c.Admin().Control("user", "remove", "shop"); err != nil {
 					c.Errorf("the user was not kept: %v", err)
 				}
@@ -107,11 +107,11 @@ func TestPowerFailsWithinRepair(t *testing.T) {
 				for operations := 1; operations < 60; operations += sized(30, 2) {
 					n := c.Follower()
 					id, image := n.DatabaseID("a"), n.Image()
-					c.must(client.Do(Transaction, patience))
+					c.must(client.Do(kindTransaction, patience))
 					n.DatabaseID("a")
 					n.Stop()
 					n.Damage(how, id, 0, image)
-					c.must(client.Do(Single, patience))
+					c.must(client.Do(kindSingle, patience))
 					n.Start()
 					n.DieWithin(operations, true)
 					n.Start()
@@ -128,7 +128,7 @@ func TestRestoreAsksAgain(t *testing.T) {
 	Run(t, Options{Nodes: 1, Databases: []string{"a"}}, func(c *Cluster) {
 		n, client := c.Node(1), c.ClientWith(driver.Config{Database: "a"})
 		backup, err := client.Backup()
-		c.must(errors.Join(err, client.Do(Single, patience)))
+		c.must(errors.Join(err, client.Do(kindSingle, patience)))
 		id, image := n.DatabaseID("a"), n.Image()
 		loseEverywhere(c, "a")
 		if _, err := client.Query("select * from t"); err == nil {
@@ -137,6 +137,6 @@ func TestRestoreAsksAgain(t *testing.T) {
 		time.Sleep(200 * time.Second) // the attempts are now far apart
 		n.Damage(Older, id, 0, image)
 		_, err = client.Upload(backup, 0)
-		c.must(errors.Join(err, client.Do(Latest, patience), client.Restore(backup, nil)))
+		c.must(errors.Join(err, client.Do(kindLatest, patience), client.Restore(backup, nil)))
 	})
 }

@@ -24,8 +24,8 @@ var faults = []fault{
 	{"a disk is full", 1, (*Cluster).fillDisk},
 	{"the disk of a log fails", 1, (*Cluster).breakLog},
 	{"the leadership is transferred", 2, (*Cluster).Transfer},
-	{"answers are lost", 4, func(c *Cluster) { c.interrupt(ToClients, c.random.IntN(20)) }},
-	{"requests are lost", 2, func(c *Cluster) { c.interrupt(FromClients, c.random.IntN(20)) }},
+	{"answers are lost", 4, func(c *Cluster) { c.interrupt(toClients, c.random.IntN(20)) }},
+	{"requests are lost", 2, func(c *Cluster) { c.interrupt(fromClients, c.random.IntN(20)) }},
 	{"the leader is disconnected", 2, func(c *Cluster) { c.interrupt(Apart(c.Leader().number), 0) }},
 	{"the leader is lost with pending transactions", 4, (*Cluster).losePending},
 	{"a node is disconnected", 1, func(c *Cluster) { c.interrupt(Apart(c.anyNode().number), 0) }},
@@ -146,7 +146,7 @@ func (c *Cluster) losePending() {
 	defer c.Network.Place(0, 0)
 	ready := c.readyDatabases()
 	stop := c.crowdIn(ready[c.random.IntN(len(ready)):], clients, func(_ int, client *Client) {
-		if client.Do(Lists, 2*time.Second) != nil { // the ledger records failures
+		if client.Do(kindLists, 2*time.Second) != nil { // the ledger records failures
 			time.Sleep(10 * time.Millisecond)
 		}
 	})
@@ -244,7 +244,7 @@ func (c *Cluster) narrow() {
 }
 
 func (c *Cluster) lossy() {
-	c.Network.Lose(Everywhere, 0.05+c.random.Float64()/4)
+	c.Network.Lose(everywhere, 0.05+c.random.Float64()/4)
 	c.pause(5 * time.Second)
 	c.Network.Heal()
 }

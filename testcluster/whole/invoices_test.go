@@ -46,7 +46,7 @@ var invoiceDatabases = []string{"default", "shop", "blog"}
 // shortLogs lets invoices.age compact the log with few writes.
 func shortLogs(_ int, config *db.Config) {
 	config.LogSegmentBytes, config.LogKeepBytes, config.LogMaxBytes = 16<<10, 16<<10, db.MinLogMaxBytes
-	config.SQLFault = nil
+	db.MachineOf(config).SQLFault = nil
 }
 
 func newInvoices(c *Cluster) *invoices {

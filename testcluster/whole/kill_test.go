@@ -11,7 +11,7 @@ func TestKill(t *testing.T) {
 	Run(t, Options{Seed: 1}, func(c *Cluster) {
 		client := c.Client()
 		for i, die := range []func(*Node){(*Node).Kill, (*Node).CutPower, (*Node).Kill, (*Node).CutPower} {
-			for _, kind := range Kinds {
+			for _, kind := range allKinds {
 				if err := client.Do(kind, time.Minute); err != nil {
 					c.Errorf("%s: %v", kind, err)
 				}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/testcluster/history"
+	"github.com/rsqld/rsqld/testcluster/internal/history"
 )
 
 // Ledger records the results of the clients' writes to one database. An acknowledged write must exist once, a refused one must not
@@ -81,7 +81,7 @@ func (l *Ledger) add(writes []*write) {
 	defer l.mu.Unlock()
 	l.writes = append(l.writes, writes...)
 	for _, w := range writes {
-		if w.err == nil && w.kind != Table && w.kind != Drop {
+		if w.err == nil && w.kind != kindTable && w.kind != kindDrop {
 			l.rows += int64(len(w.names))
 		}
 	}
@@ -121,7 +121,7 @@ func (l *Ledger) undo(to mark) {
 	}
 	l.transactions = l.transactions[:to.transactions]
 	for _, w := range l.writes[to.writes:] {
-		if w.err == nil && w.kind != Table && w.kind != Drop {
+		if w.err == nil && w.kind != kindTable && w.kind != kindDrop {
 			l.rows -= int64(len(w.names))
 		}
 		if strings.HasPrefix(w.names[0], gone) {
@@ -183,7 +183,7 @@ func (l *Ledger) checkInventory(t *testing.T, results []result) {
 
 // orderedKinds contains the kinds whose rows get their IDs in the order of the commits. A concurrent transaction takes
 // its IDs earlier.
-var orderedKinds = []Kind{Single, Returning, Heavy, Long, Script, Broken, Atomic}
+var orderedKinds = []Kind{kindSingle, kindReturning, kindHeavy, kindLong, kindScript, kindBroken, kindAtomic}
 
 // findLate returns a write that took effect after a later, acknowledged write of its client, and that later write. Both
 // are nil if all writes are in order.

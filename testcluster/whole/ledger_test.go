@@ -34,18 +34,18 @@ func TestLedgerFindsWrongRows(t *testing.T) {
 
 // A write with an unknown outcome may be late, unless its own client has had a later write acknowledged.
 func TestLedgerFindsLateWrite(t *testing.T) {
-	unknown := &write{kind: Single, names: []string{"a"}, err: driver.ErrOutcomeUnknown}
+	unknown := &write{kind: kindSingle, names: []string{"a"}, err: driver.ErrOutcomeUnknown}
 	for name, c := range map[string]struct {
 		row  found
 		next write
 		want *write
 	}{
-		"absent":         {found{}, write{kind: Single}, nil},
-		"in order":       {found{1, 7}, write{kind: Single}, nil},
-		"late":           {found{1, 9}, write{kind: Single}, unknown},
-		"another client": {found{1, 9}, write{kind: Single, client: "other"}, nil},
-		"both unknown":   {found{1, 9}, write{kind: Single, err: driver.ErrOutcomeUnknown}, nil},
-		"concurrent":     {found{1, 9}, write{kind: Concurrent}, nil},
+		"absent":         {found{}, write{kind: kindSingle}, nil},
+		"in order":       {found{1, 7}, write{kind: kindSingle}, nil},
+		"late":           {found{1, 9}, write{kind: kindSingle}, unknown},
+		"another client": {found{1, 9}, write{kind: kindSingle, client: "other"}, nil},
+		"both unknown":   {found{1, 9}, write{kind: kindSingle, err: driver.ErrOutcomeUnknown}, nil},
+		"concurrent":     {found{1, 9}, write{kind: kindConcurrent}, nil},
 	} {
 		c.next.names = []string{"b"}
 		if got, _ := findLate([]*write{unknown, &c.next}, map[string]found{"a": c.row, "b": {1, 8}}); got != c.want {

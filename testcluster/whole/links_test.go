@@ -53,7 +53,7 @@ func TestLeaderStaysDespiteLoss(t *testing.T) {
 					c.Follower().Kill()
 				}
 				c.Network.Place(30*time.Millisecond, 0)
-				c.Network.Lose(Everywhere, 0.05)
+				c.Network.Lose(everywhere, 0.05)
 				c.keepsLeader(func() { time.Sleep(time.Minute) })
 			})
 		})

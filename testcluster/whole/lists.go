@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/testcluster/history"
+	"github.com/rsqld/rsqld/testcluster/internal/history"
 )
 
 const (

@@ -3,7 +3,7 @@ package whole
 import (
 	"slices"
 
-	"github.com/rsqld/rsqld/testcluster/history"
+	"github.com/rsqld/rsqld/testcluster/internal/history"
 )
 
 const (

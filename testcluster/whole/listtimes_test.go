@@ -15,7 +15,7 @@ func TestTimesInOrder(t *testing.T) {
 		var committed atomic.Int64
 		c.Crowd(4, func(_ int, client *Client) {
 			client.oneLeader = true
-			switch err := client.Do(Lists, patience); {
+			switch err := client.Do(kindLists, patience); {
 			case err == nil:
 				committed.Add(1)
 			case !isConflict(err):

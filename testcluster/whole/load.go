@@ -10,9 +10,9 @@ import (
 	"github.com/rsqld/rsqld/db/driver"
 )
 
-// Programs is the number of clients with separate Connectors in Load, and Sessions is the number of sessions of each.
+// programs is the number of clients with separate Connectors in Load, and Sessions is the number of sessions of each.
 const (
-	Programs = 3
+	programs = 3
 	Sessions = 2
 )
 
@@ -36,11 +36,11 @@ func (l *load) takeTurn() (release func()) {
 // Load executes random requests until the test ends. Then the cluster has no faults, and each client must be able to
 // write again. The programs are spread over the databases.
 func (c *Cluster) Load() {
-	for i := range Programs {
+	for i := range programs {
 		d := c.databases[(c.options.Seed+uint64(i))%uint64(len(c.databases))]
 		// The last program stays at its node while that works. The others follow the readiness of the nodes. The first one
 		// repeats lost transactions.
-		config := driver.Config{Database: d.name, Spread: i < Programs-1, RepeatTransactions: i == 0}
+		config := driver.Config{Database: d.name, Spread: i < programs-1, RepeatTransactions: i == 0}
 		var nodes []int
 		for j := range c.nodes {
 			nodes = append(nodes, 1+(i+j)%len(c.nodes))
@@ -146,11 +146,11 @@ func (l *load) end(failed bool) {
 // because every connection then reads the schema again.
 func anyKind(random *rand.Rand) Kind {
 	if random.IntN(4) == 0 {
-		return Lists
+		return kindLists
 	}
 	for {
-		kind := Kinds[random.IntN(len(Kinds))]
-		if kind != Table && kind != Drop && kind != Rebuild || random.IntN(3) == 0 {
+		kind := allKinds[random.IntN(len(allKinds))]
+		if kind != kindTable && kind != kindDrop && kind != kindRebuild || random.IntN(3) == 0 {
 			return kind
 		}
 	}
@@ -172,9 +172,9 @@ func (c *Client) work() {
 		kind := anyKind(random)
 		// The ledger records failures.
 		_ = c.Do(kind, 200*time.Millisecond+time.Duration(random.Int64N(4e9)))
-		if kind != Read && random.IntN(3) == 0 { // before the other nodes have applied the write
+		if kind != kindRead && random.IntN(3) == 0 { // before the other nodes have applied the write
 			c.recycle()
-			_ = c.Do(Read, 200*time.Millisecond+time.Duration(random.Int64N(4e9)))
+			_ = c.Do(kindRead, 200*time.Millisecond+time.Duration(random.Int64N(4e9)))
 		}
 		time.Sleep(time.Duration(random.Int64N(int64(longestRest))))
 		c.recycle()
@@ -184,7 +184,7 @@ func (c *Client) work() {
 	if load.aborted.Load() {
 		return
 	}
-	if err := c.Do(Single, patience); err != nil {
+	if err := c.Do(kindSingle, patience); err != nil {
 		c.violation("a write fails although there are no faults: %v", err)
 	}
 }

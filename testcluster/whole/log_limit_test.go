@@ -65,7 +65,7 @@ func TestLogWaitsForAbsentMember(t *testing.T) {
 	var free atomic.Int64
 	configure := func(_ int, config *db.Config) {
 		config.LogSegmentBytes = 0
-		config.DiskSpace = func() (int64, int64, error) { return free.Load(), diskSize, nil }
+		db.MachineOf(config).DiskSpace = func() (int64, int64, error) { return free.Load(), diskSize, nil }
 	}
 	free.Store(diskSize)
 	Run(t, Options{Configure: configure}, func(c *Cluster) {

@@ -32,8 +32,8 @@ func (s *slowness) set(d time.Duration, nodes ...int) {
 func runLong(t *testing.T, test func(*Cluster, *slowness)) {
 	slow := new(slowness)
 	Run(t, Options{Configure: func(node int, config *db.Config) {
-		fault := config.SQLFault
-		config.SQLFault = func(op sqlite.FaultOp, file string, offset int64, n int) int {
+		fault := db.MachineOf(config).SQLFault
+		db.MachineOf(config).SQLFault = func(op sqlite.FaultOp, file string, offset int64, n int) int {
 			if op == sqlite.FaultWrite && strings.HasSuffix(file, "-wal") {
 				time.Sleep(time.Duration(slow[node].Load()))
 			}

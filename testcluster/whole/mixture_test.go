@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/testcluster/history"
+	"github.com/rsqld/rsqld/testcluster/internal/history"
 )
 
 const (
@@ -117,7 +117,7 @@ func (m *mixture) hasEnough(commits int) bool {
 // checkEnd adds a read of all lists to the history, and compares the ids of the upserts with the stored ones.
 func (m *mixture) checkEnd(clients int) {
 	client := m.Admin()
-	r := &request{Client: client, kind: Lists, name: "end", begun: time.Now(), random: generator(0, "end")}
+	r := &request{Client: client, kind: kindLists, name: "end", begun: time.Now(), random: generator(0, "end")}
 	var reads []listStep
 	for list := 0; list < sharedLists*(1+clients); {
 		if s := m.step(r, list); s.Kind == history.Read {
@@ -164,7 +164,7 @@ func TestMixture(t *testing.T) {
 			client := users[number]
 			client.requests++
 			name := fmt.Sprintf("%s_%d", client.name, client.requests)
-			r := &request{Client: client, kind: Lists, name: name, begun: time.Now(),
+			r := &request{Client: client, kind: kindLists, name: name, begun: time.Now(),
 				random: generator(*firstSeed, name)}
 			m.transact(ctx, r, number)
 		})

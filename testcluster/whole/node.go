@@ -88,15 +88,19 @@ func (n *Node) Open() error {
 	n.starts++
 	n.disk = newDisk(n.Dir(), &n.syncFault)
 	n.files = newDatabaseFiles(n.disk)
-	config := db.Config{
-		Data: n.Dir(), DefaultName: fmt.Sprint("n", n.number), Learner: n.learner,
+	config := db.Machine{
 		Seed:       generator(c.options.Seed, fmt.Sprint(n, ", start ", n.starts)).Uint64(),
-		PacketConn: c.Network.open(n.socket()), Listener: c.Network.listen(n.socket()), DialSocket: c.Network.Socket,
-		LogFiles: n.disk, SQLFault: n.files.fault, LogSegmentBytes: 1 << 20,
-		Clock:     func() time.Time { return time.Now().Add(time.Duration(n.clock.Load())) },
-		DiskSpace: n.disk.space,
-		Logger:    slog.New(slog.NewTextHandler(c.History.writer(n.String()), &slog.HandlerOptions{ReplaceAttr: withoutTime})),
-	}
+		PacketConn: c.Network.open(n.socket()),
+		Listener:   c.Network.listen(n.socket()),
+		DialSocket: c.Network.Socket,
+		LogFiles:   n.disk,
+		SQLFault:   n.files.fault,
+		Clock:      func() time.Time { return time.Now().Add(time.Duration(n.clock.Load())) },
+		DiskSpace:  n.disk.space,
+	}.Apply(db.Config{
+		Data: n.Dir(), DefaultName: fmt.Sprint("n", n.number), Learner: n.learner, LogSegmentBytes: 1 << 20,
+		Logger: slog.New(slog.NewTextHandler(c.History.writer(n.String()), &slog.HandlerOptions{ReplaceAttr: withoutTime})),
+	})
 	if c.options.RealTime {
 		config.ElectionTimeout = realElectionTimeout
 	}

@@ -15,7 +15,7 @@ import (
 func TestReadAwaitsOwnLog(t *testing.T) {
 	t.Parallel()
 	var sync time.Duration
-	configure := func(_ int, config *db.Config) { config.LogFiles.(*disk).syncTime.Store(int64(sync)) }
+	configure := func(_ int, config *db.Config) { db.MachineOf(config).LogFiles.(*disk).syncTime.Store(int64(sync)) }
 	Start(t, Options{Nodes: 1, Configure: configure}, func(c *Cluster) {
 		n := c.Leader()
 		n.Exec("create table t(a)")

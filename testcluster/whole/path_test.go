@@ -23,7 +23,7 @@ func (c *Cluster) writesWithin(client *Client, limit time.Duration) {
 // TestPathShrinks proves that writes and joins work without a pause on every path that QUIC permits.
 func TestPathShrinks(t *testing.T) {
 	Run(t, Options{}, func(c *Cluster) {
-		c.Network.Narrow(Everywhere, 1200)
+		c.Network.Narrow(everywhere, 1200)
 		fresh := c.AddNode()
 		fresh.Start()
 		c.catchUp(fresh)

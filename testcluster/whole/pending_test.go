@@ -61,7 +61,7 @@ func (c *Cluster) preparePending(f fate) *pending {
 	leader := c.Leader()
 	p := &pending{Cluster: c, fate: f, leader: leader, client: c.Client(leader.number), committed: make(chan error, 1), over: make(chan struct{})}
 	c.must(p.client.Exec("delete from item; delete from other"))
-	c.must(p.client.Do(Transaction, patience)) // the first transaction of a term waits for a quorum
+	c.must(p.client.Do(kindTransaction, patience)) // the first transaction of a term waits for a quorum
 	return p
 }
 

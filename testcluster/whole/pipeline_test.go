@@ -14,7 +14,7 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/testcluster/history"
+	"github.com/rsqld/rsqld/testcluster/internal/history"
 )
 
 // The tests of this file disturb a crowd of clients whose transactions follow each other's pending entries.
@@ -23,7 +23,7 @@ import (
 const apart = 10 * time.Millisecond
 
 // keepPower configures a node whose power never fails. It runs faster, because the writes of SQLite need not be recorded.
-func keepPower(_ int, config *db.Config) { config.SQLFault = nil }
+func keepPower(_ int, config *db.Config) { db.MachineOf(config).SQLFault = nil }
 
 // steady starts a crowd whose transactions must not fail. Its clients use the kinds in turn.
 func (c *Cluster) steady(clients int, kinds ...Kind) (committed *atomic.Int64, stop func()) {
@@ -71,8 +71,8 @@ func TestLoneTransactionTakesOneRound(t *testing.T) {
 	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		c.Network.Place(apart, 100*time.Microsecond)
 		client := c.Client(c.Leader().number)
-		c.must(client.Do(Transaction, patience)) // the first transaction of a term waits for a quorum
-		for _, kind := range []Kind{Transaction, Concurrent} {
+		c.must(client.Do(kindTransaction, patience)) // the first transaction of a term waits for a quorum
+		for _, kind := range []Kind{kindTransaction, kindConcurrent} {
 			begun := time.Now()
 			if c.must(client.Do(kind, patience)); time.Since(begun) > apart*3/2 {
 				c.Errorf("%s takes %v with members that are %v apart", kind, time.Since(begun), apart)
@@ -87,9 +87,9 @@ func TestOtherWritersFailNoTransaction(t *testing.T) {
 	t.Parallel()
 	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		c.Network.Place(apart, 0)
-		c.steady(3, Transaction)
+		c.steady(3, kindTransaction)
 		client := c.Client()
-		for _, kind := range Kinds {
+		for _, kind := range allKinds {
 			if err := client.Do(kind, patience); err != nil && !isConflict(err) {
 				c.Errorf("%s: %v", kind, err)
 			}
@@ -110,7 +110,7 @@ func TestPipelinedHistory(t *testing.T) {
 			const text = 1 // an append to this list has the same result after any other, so only the chain protects the read
 			client.requests++
 			name := fmt.Sprint(client.name, "_", client.requests)
-			r := &request{Client: client, kind: Lists, name: name, begun: time.Now(), random: generator(0, name)}
+			r := &request{Client: client, kind: kindLists, name: name, begun: time.Now(), random: generator(0, name)}
 			record := &history.Transaction{Client: name, Begin: c.History.now()}
 			if r.endList(record, r.listTransaction(c.Context(), record, []listStep{c.Ledger.listAppend(text), listRead(text)})) == nil {
 				committed.Add(1)
@@ -125,11 +125,11 @@ func TestCancelledCommits(t *testing.T) {
 	t.Parallel()
 	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		c.Network.Place(apart, 0)
-		_, stop := c.steady(4, Transaction)
+		_, stop := c.steady(4, kindTransaction)
 		var failures atomic.Int64
 		c.Crowd(3, func(number int, client *Client) {
 			within := time.Duration(generator(uint64(client.requests), client.name).Int64N(int64(2 * apart)))
-			if client.Do([]Kind{Transaction, Concurrent, Single}[number], within) != nil { // the ledger records failures
+			if client.Do([]Kind{kindTransaction, kindConcurrent, kindSingle}[number], within) != nil { // the ledger records failures
 				failures.Add(1)
 			}
 		})
@@ -146,8 +146,8 @@ func TestCutAmongTransactions(t *testing.T) {
 	t.Parallel()
 	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		c.Network.Place(apart, 0)
-		c.steady(2, Transaction)
-		for _, kind := range []Kind{Single, Transaction, Concurrent} {
+		c.steady(2, kindTransaction)
+		for _, kind := range []Kind{kindSingle, kindTransaction, kindConcurrent} {
 			for _, direction := range []Direction{ToNode, ToClient} {
 				for spared := 0; c.cut(kind, direction, spared, false, false); spared++ {
 				}
@@ -163,7 +163,7 @@ func TestPlannedChangesFailNoTransaction(t *testing.T) {
 	Run(t, Options{Configure: keepPower}, func(c *Cluster) {
 		c.Network.Place(apart, 0)
 		admin := c.Admin()
-		committed, stop := c.steady(64, Transaction)
+		committed, stop := c.steady(64, kindTransaction)
 		for _, change := range []func(){
 			func() { c.must(admin.Control("settime")) },
 			func() { c.must(admin.Control("set", "cluster.replace_after=10m")) },
@@ -206,7 +206,7 @@ func TestRevocationAmongTransactions(t *testing.T) {
 		before, err := admin.outcome("select count(*) from other")
 		c.must(err)
 		group.Wait()
-		c.must(admin.Do(Transaction, patience))
+		c.must(admin.Do(kindTransaction, patience))
 		if after, err := admin.outcome("select count(*) from other"); after != before || before == "0" {
 			c.Errorf("the user had %s rows when it was removed, and now has %s, %v", before, after, err)
 		}
@@ -227,7 +227,7 @@ func TestWriterIsAlwaysInTransaction(t *testing.T) {
 	configure := func(node int, config *db.Config) {
 		keepPower(node, config)
 		config.LogMaxBytes, config.LogSegmentBytes, config.DiskReserve = logLimit, 0, reserve
-		config.DiskSpace = func() (int64, int64, error) { return free.Load(), 64 << 30, nil }
+		db.MachineOf(config).DiskSpace = func() (int64, int64, error) { return free.Load(), 64 << 30, nil }
 	}
 	Run(t, Options{Nodes: 1, Configure: configure}, func(c *Cluster) {
 		admin, n := c.Admin(), c.Leader()
@@ -264,9 +264,9 @@ func TestWriterIsAlwaysInTransaction(t *testing.T) {
 			c.Errorf("%d transactions, want %d", committed.Load(), least)
 		}
 		free.Store(reserve / 4)
-		c.Eventually("refusal for a full disk", func() bool { return errors.Is(admin.Do(Transaction, patience), driver.ErrDiskFull) })
+		c.Eventually("refusal for a full disk", func() bool { return errors.Is(admin.Do(kindTransaction, patience), driver.ErrDiskFull) })
 		free.Store(64 << 30)
-		c.Eventually("room", func() bool { return admin.Do(Transaction, patience) == nil })
+		c.Eventually("room", func() bool { return admin.Do(kindTransaction, patience) == nil })
 	})
 }
 

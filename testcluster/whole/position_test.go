@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/engine"
 )
 
 // runForgetful runs a test on a single node, which has no peer to repair it. In a power failure its named database loses all unsynced
@@ -36,8 +35,8 @@ func TestDatabaseLosesWrites(t *testing.T) {
 		other := c.Client()
 		for _, rest := range []time.Duration{0, 15 * time.Second} { // the node stores its position after 10 s
 			for _, last := range []*Client{client, other} {
-				c.must(client.Do(Transaction, patience))
-				c.must(last.Do(Single, patience))
+				c.must(client.Do(kindTransaction, patience))
+				c.must(last.Do(kindSingle, patience))
 				time.Sleep(rest)
 				before, size := c.Tally.Counts().NamedLosses, n.namedBytes()
 				n.CutPower()
@@ -45,7 +44,7 @@ func TestDatabaseLosesWrites(t *testing.T) {
 					c.Errorf("the named database has lost %d writes, and has %d bytes of %d", lost, left, size)
 				}
 				n.Start()
-				c.must(client.Do(Latest, patience))
+				c.must(client.Do(kindLatest, patience))
 			}
 		}
 	})
@@ -73,12 +72,12 @@ func TestPowerFailsWithinBarrier(t *testing.T) {
 			time.AfterFunc(time.Millisecond, func() {
 				ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 				defer cancel()
-				done <- admin.control(ctx, "set", engine.SettingMaxRows+"=1")
+				done <- admin.control(ctx, "set", "sql.max_rows=1")
 			})
 			n.DieWithin(operations, true)
 			answered = <-done == nil
 			n.Start()
-			c.Eventually("higher limit", func() bool { return admin.Control("set", engine.SettingMaxRows+"=1000") == nil })
+			c.Eventually("higher limit", func() bool { return admin.Control("set", "sql.max_rows=1000") == nil })
 			rows, err := client.Query("select count(*) from t")
 			if c.must(err); rows[0][0] != int64(2*operations) {
 				c.Fatalf("after a power failure at operation %d there are %v rows, want %d", operations, rows[0][0], 2*operations)

@@ -31,7 +31,7 @@ func TestReadsPerSecond(t *testing.T) {
 		for range 50 {
 			next := time.After(50 * time.Millisecond)
 			c.must(first.Exec("select 1"))
-			c.must(first.Do(Single, patience))
+			c.must(first.Do(kindSingle, patience))
 			c.must(learner.Exec("select 1"))
 			c.must(learner.Exec("select count(*) from t"))
 			<-next

@@ -83,7 +83,7 @@ func TestStuckReplication(t *testing.T) {
 				releases = append(releases, release)
 			}
 		}
-		if client.Do(Single, 8*time.Second) == nil {
+		if client.Do(kindSingle, 8*time.Second) == nil {
 			c.Error("a write was committed without the followers")
 		}
 		for _, n := range c.running() {

@@ -20,7 +20,7 @@ func TestRecover(t *testing.T) {
 	Run(t, Options{Seed: 1}, func(c *Cluster) {
 		client := c.Client()
 		work := func() {
-			for _, kind := range Kinds {
+			for _, kind := range allKinds {
 				if err := client.Do(kind, patience); err != nil {
 					c.Errorf("%s: %v", kind, err)
 				}
@@ -169,7 +169,7 @@ func TestRecoverWithoutLog(t *testing.T) {
 	t.Parallel()
 	Run(t, Options{Databases: []string{"shop"}}, func(c *Cluster) {
 		client := c.Client()
-		c.must(client.Do(Kinds[0], patience))
+		c.must(client.Do(allKinds[0], patience))
 		time.Sleep(time.Second)
 		for _, n := range c.nodes {
 			n.Stop()
@@ -189,6 +189,6 @@ func TestRecoverWithoutLog(t *testing.T) {
 		for range 2 {
 			c.AddNode().Start()
 		}
-		c.must(client.Do(Kinds[0], patience))
+		c.must(client.Do(allKinds[0], patience))
 	})
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/rsqld/rsqld/db/archive"
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/offline"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
@@ -70,17 +70,17 @@ func onStage(t *testing.T, database string, rows int, test func(*stage)) {
 }
 
 func (s *stage) configure(node int, config *db.Config) {
-	inner, d := config.SQLFault, &s.disks[node]
+	inner, d := db.MachineOf(config).SQLFault, &s.disks[node]
 	config.Archive = s.store
-	space, reserve := config.DiskSpace, cmp.Or(config.DiskReserve, db.DefaultDiskReserve)
-	config.DiskSpace = func() (free, size int64, err error) {
+	space, reserve := db.MachineOf(config).DiskSpace, cmp.Or(config.DiskReserve, db.DefaultDiskReserve)
+	db.MachineOf(config).DiskSpace = func() (free, size int64, err error) {
 		free, size, err = space()
 		if s.isShort.Load() {
 			free = reserve / 3
 		}
 		return free, size, err
 	}
-	config.SQLFault = func(op sqlite.FaultOp, file string, offset int64, n int) int {
+	db.MachineOf(config).SQLFault = func(op sqlite.FaultOp, file string, offset int64, n int) int {
 		isOwn := strings.HasSuffix(file, "-wal") && filepath.IsAbs(file) == (s.database == "shop")
 		if op == sqlite.FaultWrite && isOwn && d.left.Add(-1) >= 0 {
 			if time.Sleep(time.Duration(d.delay.Load())); d.full.Load() {
@@ -240,13 +240,11 @@ func (s *stage) restoredSize(at time.Time) int64 {
 	restorer := archive.Restorer{
 		Store: s.store, Program: db.ArchiveProgram(nil), Dir: s.TempDir(), Logger: slog.New(slog.DiscardHandler),
 	}
-	set, err := restorer.RestoreSet(s.Context(), &histories[0], archive.Target{Time: at})
+	restored, err := offline.RestoreArchive(s.Context(), &restorer, &histories[0], archive.Target{Time: at})
 	s.must(err)
-	defer func() { s.must(set.Close()) }()
-	d, _ := set.Lookup(s.database)
-	e, err := set.Engine(d.ID)
-	s.must(err)
-	backup, err := e.Backup(s.Context(), func(engine.BackupState) {})
+	defer func() { s.must(restored.Close()) }()
+	d, _ := restored.Lookup(s.database)
+	backup, err := restored.Export(s.Context(), d, func(string) {})
 	s.must(err)
 	defer func() { s.must(backup.Close()) }()
 	return backup.Bytes
@@ -499,26 +497,6 @@ func TestLongWriteWithDifferentResults(t *testing.T) {
 		c.must(err)
 		v.model["shop"] = account{paid: 10000}
 		v.awaitWell()
-	})
-}
-
-// Before execution version 5, members may not know rehearsals. A long write is an ordinary entry, and tenants are confined.
-func TestLongWriteBeforeVersion5(t *testing.T) {
-	t.Parallel()
-	onStage(t, "shop", 400, func(s *stage) {
-		s.must(s.Admin().Control("set", "cluster.upgrade=manual", "sql.transaction_time=1s"))
-		for range engine.NewestVersion - 4 {
-			s.must(s.Admin().Control("upgrade", "back"))
-		}
-		client := s.tenant()
-		for _, requests := range longForms {
-			done, _ := client.background(requests...)
-			s.must(<-done)
-		}
-		s.must(client.Exec("begin; drop table large"))
-		time.Sleep(2 * time.Second)
-		s.expectError(client.Exec("commit"), "sql.long_jobs.shop=on")
-		s.expectOutcomes("[0 0 0]", s.nodes...)
 	})
 }
 

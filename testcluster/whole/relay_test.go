@@ -166,7 +166,7 @@ func TestIdleAtRelay(t *testing.T) {
 			results, err := holder.conn.Execute(c.Context(), driver.Request{SQL: manyRows(unread)})
 			c.must(err)
 			begun := time.Now()
-			c.Eventually("write", func() bool { return writer.Do(Single, 2*time.Second) == nil })
+			c.Eventually("write", func() bool { return writer.Do(kindSingle, 2*time.Second) == nil })
 			if took := time.Since(begun); took < 5*time.Second-held || took > 6*time.Second {
 				c.Errorf("with %d unread rows, a write succeeds after %v", unread, took)
 			}
@@ -185,7 +185,7 @@ func TestTransactionAtStalledRelay(t *testing.T) {
 		leader := c.Leader()
 		direct, relayed := c.Client(leader.number), c.Client(relay.number, leader.number)
 		defer relay.disk.hang()()
-		c.must(direct.Do(Single, patience))
+		c.must(direct.Do(kindSingle, patience))
 		begun := time.Now()
 		for _, text := range []string{pipelined, insert("a"), insert("b") + ";" + insert("c"), "savepoint s", "rollback"} {
 			c.must(relayed.Exec(text))

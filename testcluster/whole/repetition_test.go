@@ -111,7 +111,7 @@ func (c *Cluster) beginTransfer(pool *sql.DB, read string) *sql.Tx {
 // commit that was executed twice.
 func TestRepeatedAfterEveryFrame(t *testing.T) {
 	Run(t, Options{Seed: 1}, func(c *Cluster) {
-		for _, kind := range []Kind{Transaction, Undone, Savepoint, Snapshot} {
+		for _, kind := range []Kind{kindTransaction, kindUndone, kindSavepoint, kindSnapshot} {
 			for _, direction := range []Direction{ToNode, ToClient} {
 				for spared, happened := 0, true; happened; spared++ {
 					client := c.ClientWith(driver.Config{RepeatTransactions: true})

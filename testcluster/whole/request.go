@@ -15,37 +15,43 @@ type Kind string
 
 // The kinds of requests. Each writes rows or tables with new names.
 const (
-	Single      Kind = "single"      // an INSERT
-	Returning   Kind = "returning"   // an INSERT with RETURNING
-	Heavy       Kind = "heavy"       // an INSERT that exceeds the budget of an ordinary entry
-	Long        Kind = "long"        // an INSERT that all nodes execute before it is proposed
-	LongCommit  Kind = "long commit" // the same in a transaction
-	Script      Kind = "script"      // two INSERTs with a SELECT between them
-	Broken      Kind = "broken"      // a script whose second INSERT fails
-	Atomic      Kind = "atomic"      // two INSERTs in an atomic request
-	Table       Kind = "table"       // CREATE TABLE
-	Drop        Kind = "drop"        // CREATE TABLE and DROP TABLE in two requests
-	Failing     Kind = "failing"     // an INSERT that violates a constraint
-	Transaction Kind = "transaction" // BEGIN, two INSERTs, COMMIT
-	Concurrent  Kind = "concurrent"  // BEGIN CONCURRENT, two INSERTs, COMMIT
-	Undone      Kind = "undone"      // BEGIN, an INSERT, ROLLBACK
-	Savepoint   Kind = "savepoint"   // a transaction with a partial rollback
-	Rebuild     Kind = "rebuild"     // a table is rebuilt while foreign keys are off
-	Read        Kind = "read"        // SELECT at the session's level
-	Latest      Kind = "latest"      // SELECT at level linearizable
-	Snapshot    Kind = "snapshot"    // a read-only transaction
-	Lists       Kind = "lists"       // a transaction that appends to lists and reads them
+	kindSingle      Kind = "single"      // an INSERT
+	kindReturning   Kind = "returning"   // an INSERT with RETURNING
+	kindHeavy       Kind = "heavy"       // an INSERT that exceeds the budget of an ordinary entry
+	kindLong        Kind = "long"        // an INSERT that all nodes execute before it is proposed
+	kindLongCommit  Kind = "long commit" // the same in a transaction
+	kindScript      Kind = "script"      // two INSERTs with a SELECT between them
+	kindBroken      Kind = "broken"      // a script whose second INSERT fails
+	kindAtomic      Kind = "atomic"      // two INSERTs in an atomic request
+	kindTable       Kind = "table"       // CREATE TABLE
+	kindDrop        Kind = "drop"        // CREATE TABLE and DROP TABLE in two requests
+	kindFailing     Kind = "failing"     // an INSERT that violates a constraint
+	kindTransaction Kind = "transaction" // BEGIN, two INSERTs, COMMIT
+	kindConcurrent  Kind = "concurrent"  // BEGIN CONCURRENT, two INSERTs, COMMIT
+	kindUndone      Kind = "undone"      // BEGIN, an INSERT, ROLLBACK
+	kindSavepoint   Kind = "savepoint"   // a transaction with a partial rollback
+	kindRebuild     Kind = "rebuild"     // a table is rebuilt while foreign keys are off
+	kindRead        Kind = "read"        // SELECT at the session's level
+	kindLatest      Kind = "latest"      // SELECT at level linearizable
+	kindSnapshot    Kind = "snapshot"    // a read-only transaction
+	kindLists       Kind = "lists"       // a transaction that appends to lists and reads them
 )
 
-// Kinds contains all kinds of requests.
-var Kinds = []Kind{Single, Returning, Heavy, Long, LongCommit, Script, Broken, Atomic, Table, Drop, Failing, Transaction, Concurrent, Undone, Savepoint, Rebuild, Read, Latest, Snapshot, Lists}
+// allKinds contains all kinds of requests.
+var allKinds = []Kind{
+	kindSingle, kindReturning, kindHeavy, kindLong, kindLongCommit, kindScript, kindBroken, kindAtomic, kindTable,
+	kindDrop, kindFailing, kindTransaction, kindConcurrent, kindUndone, kindSavepoint, kindRebuild, kindRead, kindLatest,
+	kindSnapshot, kindLists,
+}
 
 var kinds = map[Kind]func(*request, context.Context) error{
-	Single: (*request).single, Returning: (*request).returning, Heavy: (*request).heavy, Script: (*request).script, Broken: (*request).broken,
-	Atomic: (*request).atomic, Table: (*request).table, Drop: (*request).drop, Failing: (*request).failing,
-	Transaction: (*request).transaction, Concurrent: (*request).concurrent, Undone: (*request).undone, Savepoint: (*request).savepoint,
-	Rebuild: (*request).rebuild, Read: (*request).read, Latest: (*request).latest, Snapshot: (*request).snapshot,
-	Lists: (*request).lists, Long: (*request).long, LongCommit: (*request).longCommit,
+	kindSingle: (*request).single, kindReturning: (*request).returning, kindHeavy: (*request).heavy,
+	kindScript: (*request).script, kindBroken: (*request).broken, kindAtomic: (*request).atomic,
+	kindTable: (*request).table, kindDrop: (*request).drop, kindFailing: (*request).failing,
+	kindTransaction: (*request).transaction, kindConcurrent: (*request).concurrent, kindUndone: (*request).undone,
+	kindSavepoint: (*request).savepoint, kindRebuild: (*request).rebuild, kindRead: (*request).read,
+	kindLatest: (*request).latest, kindSnapshot: (*request).snapshot, kindLists: (*request).lists,
+	kindLong: (*request).long, kindLongCommit: (*request).longCommit,
 }
 
 // request is the state of a client's request.
@@ -71,7 +77,7 @@ func insert(name string) string { return fmt.Sprintf("insert into t(name) values
 func (r *request) wrote(err error, names ...string) *write {
 	w := &write{client: r.Client.name, kind: r.kind, begun: r.begun, names: names, err: err}
 	r.writes = append(r.writes, w)
-	if err == nil && r.kind != Table && r.kind != Drop {
+	if err == nil && r.kind != kindTable && r.kind != kindDrop {
 		r.last = names[0]
 	}
 	return w

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/restore"
@@ -23,7 +22,7 @@ func (c *Cluster) senderAt(pieces int, nodes ...int) *restore.Sender {
 	c.must(err)
 	create := fmt.Sprintf("create table restored as select zeroblob(%d)", (pieces-1)*restore.MaxPiece)
 	c.must(errors.Join(conn.Exec(create), conn.Close()))
-	file, err := db.PrepareRestore(c.Context(), path, path+".prepared")
+	file, err := restore.Options{}.Prepare(c.Context(), path, path+".prepared")
 	c.must(err)
 	return &restore.Sender{Control: control.New(c.Client(nodes...).conn.Control).Visit, File: file}
 }

@@ -36,7 +36,7 @@ func TestSessionKeepsWhatTransactionSaw(t *testing.T) {
 	}
 	var slow atomic.Pointer[sync.WaitGroup] // delays the writes of the named database
 	configure := func(_ int, config *db.Config) {
-		config.SQLFault = func(op sqlite.FaultOp, file string, _ int64, _ int) int {
+		db.MachineOf(config).SQLFault = func(op sqlite.FaultOp, file string, _ int64, _ int) int {
 			if wait := slow.Load(); wait != nil && op == sqlite.FaultWrite && filepath.IsAbs(file) {
 				wait.Wait()
 			}
@@ -67,9 +67,9 @@ func TestSessionKeepsWhatTransactionSaw(t *testing.T) {
 			slow.Store(&batch)
 			catchUp, store := lagging.disk.hang(), leader.disk.hang()
 			for _, write := range []func() error{
-				func() error { return first.Do(Single, patience) }, // the others share the next sync
+				func() error { return first.Do(kindSingle, patience) }, // the others share the next sync
 				func() error { return second.Exec("insert " + duplicate) },
-				func() error { return other.Do(Single, patience) },
+				func() error { return other.Do(kindSingle, patience) },
 			} {
 				writers.Go(func() {
 					if err := write(); err != nil {
@@ -109,7 +109,7 @@ func TestLinearizableIsolationOfReader(t *testing.T) {
 		defer pool.Close()
 		for i, readOnly := range []bool{false, true} {
 			time.AfterFunc(held, relay.disk.hang())
-			c.must(writer.Do(Single, patience))
+			c.must(writer.Do(kindSingle, patience))
 			tx, err := pool.BeginTx(c.Context(), &sql.TxOptions{Isolation: sql.LevelLinearizable, ReadOnly: readOnly})
 			c.must(err)
 			var got string

@@ -96,7 +96,7 @@ func TestWritesAvoidRestrictedLearner(t *testing.T) {
 	Run(t, Options{Nodes: 2, Configure: func(node int, config *db.Config) { config.Learner = node == 2 }}, func(c *Cluster) {
 		c.must(c.Client(1).Control("set", "cluster.learner_role=read"))
 		c.catchUp(c.Node(2))
-		for _, kind := range []Kind{Single, Script, Transaction, Concurrent} {
+		for _, kind := range []Kind{kindSingle, kindScript, kindTransaction, kindConcurrent} {
 			client := c.ClientWith(driver.Config{Target: driver.TargetLearner}, 1)
 			from := client.conn.Node()
 			if err := client.Do(kind, patience); from != 2 || err != nil {
@@ -112,7 +112,7 @@ func TestClientsLeaveCutOffNode(t *testing.T) {
 	Run(t, Options{}, func(c *Cluster) {
 		n := c.Follower()
 		clients := make(map[Kind]*Client)
-		for _, kind := range Kinds {
+		for _, kind := range allKinds {
 			clients[kind] = c.Client(n.number)
 		}
 		bounded := c.ClientWith(driver.Config{Level: driver.LevelLocal, MaxStaleness: time.Second}, n.number)
@@ -120,7 +120,7 @@ func TestClientsLeaveCutOffNode(t *testing.T) {
 		c.Network.Cut(Apart(n.number), 0)
 		time.Sleep(2 * time.Second)
 		writer := c.Client(c.Leader().number)
-		c.must(writer.Do(Single, time.Second))
+		c.must(writer.Do(kindSingle, time.Second))
 		for kind, client := range clients {
 			client.conn.SetMinIndex(writer.conn.Index())
 			begun := time.Now()
@@ -132,7 +132,7 @@ func TestClientsLeaveCutOffNode(t *testing.T) {
 		if err := watcher.Control("health"); err == nil {
 			c.Error("another node has answered the question whether this one is healthy")
 		}
-		if err := pinned.Do(Single, patience); !errors.Is(err, driver.ErrNoQuorum) {
+		if err := pinned.Do(kindSingle, patience); !errors.Is(err, driver.ErrNoQuorum) {
 			c.Errorf("with discover=false: %v", err)
 		}
 	})

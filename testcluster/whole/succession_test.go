@@ -66,13 +66,13 @@ func TestSuccession(t *testing.T) {
 			Run(t, Options{Seed: seed, Explain: *explain}, func(c *Cluster) {
 				client := c.Client()
 				stop := c.Crowd(1, func(_ int, client *Client) {
-					_ = client.Do(Single, 5*time.Second) // the Ledger judges the outcome
+					_ = client.Do(kindSingle, 5*time.Second) // the Ledger judges the outcome
 					time.Sleep(100 * time.Millisecond)
 				})
 				defer stop()
 				for range 2 {
 					c.replaceDisk(c.anyNode())
-					c.Until("a write", func() error { return client.Do(Single, 5*time.Second) })
+					c.Until("a write", func() error { return client.Do(kindSingle, 5*time.Second) })
 				}
 				time.Sleep(longestPartition) // the comparison of the nodes needs a partition that lasts
 			})

@@ -74,8 +74,8 @@ type supervisor struct {
 func (s *supervisor) workload(clients []*Client) {
 	write := func() {
 		for _, client := range clients {
-			kind := []Kind{Single, Script, Transaction}[s.random.IntN(3)]
-			if kind == Script { // on a session that a restart has ended, it would have an unknown outcome
+			kind := []Kind{kindSingle, kindScript, kindTransaction}[s.random.IntN(3)]
+			if kind == kindScript { // on a session that a restart has ended, it would have an unknown outcome
 				s.exec(client, "select 1")
 			}
 			s.do(func() error { return client.Do(kind, 5*time.Second) })

@@ -26,12 +26,12 @@ func TestStalledLeaderIsReplaced(t *testing.T) {
 		writer := c.Client(old.number)
 		defer old.disk.hang()()
 		begun := time.Now()
-		_ = writer.Do(Single, 100*time.Millisecond) // the ledger checks its outcome
+		_ = writer.Do(kindSingle, 100*time.Millisecond) // the ledger checks its outcome
 		c.Eventually("other leader", func() bool { return c.Leader() != old })
 		if took := time.Since(begun); took > 3*time.Second {
 			c.Errorf("the leadership has moved after %v", took)
 		}
-		c.must(c.Client(other.number).Do(Single, time.Second))
+		c.must(c.Client(other.number).Do(kindSingle, time.Second))
 	})
 }
 
@@ -48,7 +48,7 @@ func TestRelayedReadEndsWithContext(t *testing.T) {
 			release := leader.disk.hang() // the leader cannot apply the write that the followers commit
 			defer release()
 			written := make(chan error, 1)
-			go func() { written <- writer.Do(Single, patience) }()
+			go func() { written <- writer.Do(kindSingle, patience) }()
 			time.Sleep(50 * time.Millisecond)
 
 			ctx, cancel := context.WithTimeout(c.Context(), lasting) // at which the leader answers that it is stale
@@ -73,8 +73,8 @@ func TestNotReadyWithoutSpace(t *testing.T) {
 	t.Parallel()
 	var refuses [4]atomic.Bool // by the number of the node
 	limited := func(node int, config *db.Config) {
-		fault := config.SQLFault
-		config.SQLFault = func(op sqlite.FaultOp, file string, offset int64, n int) int {
+		fault := db.MachineOf(config).SQLFault
+		db.MachineOf(config).SQLFault = func(op sqlite.FaultOp, file string, offset int64, n int) int {
 			if op == sqlite.FaultWrite && refuses[node].Load() {
 				return sqlite.CodeFull
 			}
@@ -87,7 +87,7 @@ func TestNotReadyWithoutSpace(t *testing.T) {
 		c.must(ready())
 		refuses[n.number].Store(true)
 		begun := time.Now()
-		c.must(writer.Do(Single, time.Second))
+		c.must(writer.Do(kindSingle, time.Second))
 		c.Eventually("end of the readiness", func() bool { return ready() != nil })
 		if took, err := time.Since(begun), ready(); took > time.Second || !strings.Contains(fmt.Sprint(err), "full") {
 			c.Errorf("after %v: %v", took, err)
@@ -107,7 +107,7 @@ func TestJoinDuringWrites(t *testing.T) {
 			c.must(admin.Exec(strings.Repeat("delete from t where 0;", 100)))
 		}
 		defer c.crowdIn(c.databases, 3, func(_ int, client *Client) {
-			if err := client.Do(Single, time.Second); err != nil {
+			if err := client.Do(kindSingle, time.Second); err != nil {
 				c.Error(err)
 			}
 			time.Sleep(20 * time.Millisecond)
@@ -127,18 +127,18 @@ func TestStalledFollowerIsLeft(t *testing.T) {
 	Run(t, Options{Seed: *firstSeed}, func(c *Cluster) {
 		leader, stalled := c.Leader(), c.Follower()
 		direct, relayed := c.Client(leader.number), c.Client(stalled.number, leader.number)
-		c.must(relayed.Do(Single, time.Second))
+		c.must(relayed.Do(kindSingle, time.Second))
 		defer stalled.disk.hang()()
 		done := make(chan error, 1)
-		go func() { done <- relayed.Do(Transaction, 20*time.Second) }()
+		go func() { done <- relayed.Do(kindTransaction, 20*time.Second) }()
 		for range 20 {
-			c.must(direct.Do(Single, time.Second))
+			c.must(direct.Do(kindSingle, time.Second))
 			time.Sleep(500 * time.Millisecond)
 		}
 		c.must(<-done)
 		begun := time.Now()
 		for range 20 {
-			c.must(relayed.Do(Single, 5*time.Second))
+			c.must(relayed.Do(kindSingle, 5*time.Second))
 		}
 		if took := time.Since(begun); took > time.Second {
 			c.Errorf("20 writes take %v", took)

@@ -22,7 +22,7 @@ func TestUnreadResultsBeforeError(t *testing.T) {
 			text := strings.Repeat("delete from t where 0;", statements) + "select nope"
 			results, err := holder.conn.Execute(c.Context(), driver.Request{SQL: text})
 			c.must(err)
-			if err := writer.Do(Single, 6*time.Second); err != nil {
+			if err := writer.Do(kindSingle, 6*time.Second); err != nil {
 				c.Errorf("behind %d unread results: %v", statements, err)
 			}
 			if _, err := collect(results, nil); !errors.As(err, new(*driver.Error)) {

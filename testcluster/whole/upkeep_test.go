@@ -103,8 +103,8 @@ func TestRestingDatabasesAreTidied(t *testing.T) {
 	var free atomic.Int64
 	free.Store(100 * reserve)
 	configure := func(_ int, config *db.Config) {
-		config.SQLFault, config.DiskReserve = nil, reserve
-		config.DiskSpace = func() (int64, int64, error) { return free.Load(), 200 * reserve, nil }
+		db.MachineOf(config).SQLFault, config.DiskReserve = nil, reserve
+		db.MachineOf(config).DiskSpace = func() (int64, int64, error) { return free.Load(), 200 * reserve, nil }
 	}
 	Run(t, Options{Nodes: 1, Configure: configure}, func(c *Cluster) {
 		n := c.Leader()

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/engine"
 )
 
 // writePath is a form of a request that takes one of the paths of package store.
@@ -138,18 +138,18 @@ func (p pathTest) losesRight(admin *Client) {
 	p.endWaiting(p.Context(), tenant, func() { p.must(admin.Control("user", "remove", "app")) })
 }
 
-// Each rule holds on each path, with and without long writes, whatever a minority does.
+// Each rule holds on each path, in both execution versions that accept writes, whatever a minority does.
 func TestRulesOfWritePaths(t *testing.T) {
 	t.Parallel()
-	for _, version := range []int{4, engine.NewestVersion} {
+	for _, version := range []int{10, db.NewestExecution} {
 		for _, members := range []string{"healthy", "voter down", "slow learner"} {
-			if testing.Short() && (version == 4 || members != "slow learner") {
+			if testing.Short() && (version == 10 || members != "slow learner") {
 				continue
 			}
 			t.Run(fmt.Sprint(version, " ", members), func(t *testing.T) {
 				onStage(t, "shop", 0, func(s *stage) {
 					s.must(s.in(s.database, s.Leader()).Exec("create table item(id integer primary key)"))
-					for range engine.NewestVersion - version {
+					for range db.NewestExecution - version {
 						s.must(s.Admin().Control("upgrade", "back"))
 					}
 					time.Sleep(time.Second) // a voter that misses a downgrade needs a snapshot

@@ -27,13 +27,13 @@ type Authorities struct {
 	Bridge *x509.Certificate
 }
 
-// ErrAuthorities is wrapped by errors about certificates that are not the authorities of one cluster.
-var ErrAuthorities = errors.New("not the authorities of a cluster")
+// errAuthorities is wrapped by errors about certificates that are not the authorities of one cluster.
+var errAuthorities = errors.New("not the authorities of a cluster")
 
-// ParseAuthorities is the inverse of [Authorities.DER]. The error wraps [ErrAuthorities].
+// ParseAuthorities is the inverse of [Authorities.DER]. The error wraps errAuthorities.
 func ParseAuthorities(certificates [][]byte) (a Authorities, err error) {
 	if a, err = parseAuthorities(certificates); err != nil {
-		return Authorities{}, fmt.Errorf("%w: %w", ErrAuthorities, err)
+		return Authorities{}, fmt.Errorf("%w: %w", errAuthorities, err)
 	}
 	return a, nil
 }

@@ -222,7 +222,7 @@ func TestParseAuthorities(t *testing.T) {
 		"number 1 written":    {[][]byte{named(cluster + "?authority=1")}, "is not the number of an authority"},
 		"another query":       {[][]byte{named(cluster + "?role=admin")}, "is not the number of an authority"},
 	} {
-		if _, err := ParseAuthorities(test.certificates); !errors.Is(err, ErrAuthorities) || !strings.Contains(err.Error(), test.want) {
+		if _, err := ParseAuthorities(test.certificates); !errors.Is(err, errAuthorities) || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: %v, want %q", name, err, test.want)
 		}
 	}
@@ -246,8 +246,8 @@ func FuzzAuthorities(f *testing.F) {
 		}
 		parsed, err := ParseAuthorities(list)
 		if err != nil {
-			if !errors.Is(err, ErrAuthorities) {
-				t.Errorf("%v does not wrap ErrAuthorities", err)
+			if !errors.Is(err, errAuthorities) {
+				t.Errorf("%v does not wrap errAuthorities", err)
 			}
 			return
 		}

@@ -23,8 +23,8 @@ import (
 const (
 	// NodeValidity is the validity of a node's certificate.
 	NodeValidity = 90 * 24 * time.Hour
-	// ClientValidity is the validity of a user's certificate, which a client cannot renew.
-	ClientValidity = 10 * 365 * 24 * time.Hour
+	// clientValidity is the validity of a user's certificate, which a client cannot renew.
+	clientValidity = 10 * 365 * 24 * time.Hour
 	// KeyHolderValidity is the validity of a certificate that contains a role. Such a certificate can be created with
 	// the authority's key and cannot be revoked.
 	KeyHolderValidity = 10 * time.Minute
@@ -174,7 +174,7 @@ func (a *Authority) NewRenewingCredential(name string, role Role) (*Credential, 
 // NewUserCredential creates the credential of a user. The cluster determines the permissions of the user, and refuses
 // credentials that were issued before it revoked them. issued is the index of the log entry that issues the credential.
 func (a *Authority) NewUserCredential(name string, issued raft.Index) (*Credential, error) {
-	return a.newCredential(name, "issued="+strconv.FormatUint(uint64(issued), 10), ClientValidity)
+	return a.newCredential(name, "issued="+strconv.FormatUint(uint64(issued), 10), clientValidity)
 }
 
 func (a *Authority) newCredential(name, query string, validity time.Duration) (*Credential, error) {

@@ -71,7 +71,7 @@ func TestCredentialRefuses(t *testing.T) {
 		"a block of another sort": {[][]byte{ca, leaf, encodePEM("CERTIFICATE REQUEST", must(NewRequest())(t).CSR())},
 			"it contains a block \"CERTIFICATE REQUEST\""},
 		"garbage in a block": {[][]byte{encodePEM(blockCertificate, []byte("garbage"))}, "reading a certificate"},
-		"too large":          {[][]byte{make([]byte, MaxFile+1)}, "are allowed"},
+		"too large":          {[][]byte{make([]byte, maxFile+1)}, "are allowed"},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {

@@ -12,7 +12,7 @@ func TestFirstAdmin(t *testing.T) {
 	w := newWorld(t)
 	certificate := func(name string) *tls.Config {
 		return clientTLS(ProtocolSQL, only(w.authority), forge(t, w.authority, func(c *x509.Certificate) {
-			c.URIs[0], c.NotAfter = clientURI(w.authority.Cluster, name, "role=admin"), time.Now().Add(ClientValidity)
+			c.URIs[0], c.NotAfter = clientURI(w.authority.Cluster, name, "role=admin"), time.Now().Add(clientValidity)
 		}))
 	}
 	state, _, err, _ := handshake(t, w.one.ServerTLS(), certificate("admin"))

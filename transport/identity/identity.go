@@ -160,7 +160,7 @@ func readCertificates(path string, most int) (certificates [][]byte, err error) 
 		}
 	}
 	if len(found) == 0 || len(found) > most || len(certificates) != len(found) {
-		return nil, fmt.Errorf("reading %s: %w: it must contain 1 to %d blocks %q, not %s", path, ErrPEM, most, blockCertificate, kinds(found))
+		return nil, fmt.Errorf("reading %s: %w: it must contain 1 to %d blocks %q, not %s", path, errPEM, most, blockCertificate, kinds(found))
 	}
 	return certificates, nil
 }

@@ -135,10 +135,10 @@ func TestRequest(t *testing.T) {
 	broken := append([]byte{}, request.CSR()...)
 	broken[len(broken)-1] ^= 1
 	for name, csr := range map[string][]byte{"broken": broken, "empty": nil, "cut": broken[:20]} {
-		if _, err := CSRKey(csr); !errors.Is(err, ErrRequest) {
+		if _, err := CSRKey(csr); !errors.Is(err, errRequest) {
 			t.Errorf("%s request: %v", name, err)
 		}
-		if _, err := w.authority.SignNode(csr, 7); !errors.Is(err, ErrRequest) {
+		if _, err := w.authority.SignNode(csr, 7); !errors.Is(err, errRequest) {
 			t.Errorf("signing a %s request: %v", name, err)
 		}
 	}

@@ -64,8 +64,8 @@ func ParseRole(text string) (Role, error) {
 	return 0, fmt.Errorf("unknown role %q: use monitor, read, write or admin", text)
 }
 
-// MaxName bounds the name of a client in bytes.
-const MaxName = 64
+// maxName bounds the name of a client in bytes.
+const maxName = 64
 
 // Principal is the node or the client at the other end of a connection.
 type Principal struct {
@@ -85,8 +85,8 @@ func (p Principal) String() string {
 	return fmt.Sprintf("client %q", p.Name)
 }
 
-// ErrCertificate is wrapped by errors about a certificate that this package does not issue.
-var ErrCertificate = errors.New("not an rsqld certificate")
+// errCertificate is wrapped by errors about a certificate that this package does not issue.
+var errCertificate = errors.New("not an rsqld certificate")
 
 func clusterURI(cluster Cluster) *url.URL {
 	return &url.URL{Scheme: "rsqld", Host: hex.EncodeToString(cluster[:])}
@@ -118,8 +118,8 @@ func clientURI(cluster Cluster, name, query string) *url.URL {
 
 // CheckName returns an error for user names that a URI cannot represent exactly or that would be misleading in logs.
 func CheckName(name string) error {
-	if name == "" || len(name) > MaxName {
-		return fmt.Errorf("client name %q has %d bytes, but 1 to %d are allowed", name, len(name), MaxName)
+	if name == "" || len(name) > maxName {
+		return fmt.Errorf("client name %q has %d bytes, but 1 to %d are allowed", name, len(name), maxName)
 	}
 	for _, r := range name {
 		if !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("-_.@", r)) {
@@ -132,12 +132,12 @@ func CheckName(name string) error {
 // authorityOf returns the cluster and the number of an authority's certificate.
 func authorityOf(ca *x509.Certificate) (cluster Cluster, number uint64, err error) {
 	if !ca.IsCA || len(ca.URIs) != 1 || ca.URIs[0].Path != "" {
-		return cluster, 0, fmt.Errorf("%w: %q is not the authority of a cluster", ErrCertificate, ca.Subject)
+		return cluster, 0, fmt.Errorf("%w: %q is not the authority of a cluster", errCertificate, ca.Subject)
 	}
 	number = 1
 	if query := ca.URIs[0].RawQuery; query != "" {
 		if number, err = strconv.ParseUint(strings.TrimPrefix(query, authorityQuery), 10, 64); err != nil || authorityURI(cluster, number).RawQuery != query {
-			return cluster, 0, fmt.Errorf("%w: %q is not the number of an authority", ErrCertificate, query)
+			return cluster, 0, fmt.Errorf("%w: %q is not the number of an authority", errCertificate, query)
 		}
 	}
 	cluster, err = parseCluster(ca.URIs[0])
@@ -147,7 +147,7 @@ func authorityOf(ca *x509.Certificate) (cluster Cluster, number uint64, err erro
 func parseCluster(u *url.URL) (cluster Cluster, err error) {
 	id, err := hex.DecodeString(u.Host)
 	if u.Scheme != "rsqld" || err != nil || len(id) != len(cluster) || u.Host != strings.ToLower(u.Host) || u.User != nil || u.Fragment != "" {
-		return cluster, fmt.Errorf("%w: it is for %q, not for rsqld://CLUSTER", ErrCertificate, u)
+		return cluster, fmt.Errorf("%w: it is for %q, not for rsqld://CLUSTER", errCertificate, u)
 	}
 	return Cluster(id), nil
 }
@@ -156,7 +156,7 @@ func parseCluster(u *url.URL) (cluster Cluster, err error) {
 // certificate.
 func holder(certificate *x509.Certificate) (Cluster, Principal, error) {
 	if certificate.IsCA || len(certificate.URIs) != 1 {
-		return Cluster{}, Principal{}, fmt.Errorf("%w: %q has %d URIs instead of one", ErrCertificate, certificate.Subject, len(certificate.URIs))
+		return Cluster{}, Principal{}, fmt.Errorf("%w: %q has %d URIs instead of one", errCertificate, certificate.Subject, len(certificate.URIs))
 	}
 	u := certificate.URIs[0]
 	cluster, err := parseCluster(u)
@@ -165,7 +165,7 @@ func holder(certificate *x509.Certificate) (Cluster, Principal, error) {
 	}
 	principal, err := parsePrincipal(u)
 	if err != nil {
-		return Cluster{}, Principal{}, fmt.Errorf("%w: it is for %q: %w", ErrCertificate, u, err)
+		return Cluster{}, Principal{}, fmt.Errorf("%w: it is for %q: %w", errCertificate, u, err)
 	}
 	if isFirstAdmin(certificate, principal) {
 		principal.Role = 0
@@ -177,7 +177,7 @@ func holder(certificate *x509.Certificate) (Cluster, Principal, error) {
 // It counts as a certificate of the user admin that was issued at index 0, so it can be revoked. Only a cluster that was
 // converted from that release has a user who is old enough for it.
 func isFirstAdmin(certificate *x509.Certificate, p Principal) bool {
-	return p.Name == "admin" && p.Role == RoleAdmin && certificate.NotAfter.Sub(certificate.NotBefore) >= ClientValidity
+	return p.Name == "admin" && p.Role == RoleAdmin && certificate.NotAfter.Sub(certificate.NotBefore) >= clientValidity
 }
 
 func parsePrincipal(u *url.URL) (Principal, error) {

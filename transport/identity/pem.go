@@ -14,27 +14,27 @@ const (
 	blockKey         = "PRIVATE KEY"
 )
 
-// MaxFile bounds the files that this package reads, in bytes. They have a few kilobytes.
-const MaxFile = 1 << 20
+// maxFile bounds the files that this package reads, in bytes. They have a few kilobytes.
+const maxFile = 1 << 20
 
-// ErrPEM is wrapped by errors about a file that does not have the required PEM blocks.
-var ErrPEM = errors.New("malformed PEM")
+// errPEM is wrapped by errors about a file that does not have the required PEM blocks.
+var errPEM = errors.New("malformed PEM")
 
 // blocks returns the PEM blocks of a file. Text outside of blocks is an error, so that a damaged file is not accepted
 // as a shorter one.
 func blocks(what string, content []byte) ([]*pem.Block, error) {
-	if len(content) > MaxFile {
-		return nil, fmt.Errorf("reading %s: %w: it has %d bytes, but at most %d are allowed", what, ErrPEM, len(content), MaxFile)
+	if len(content) > maxFile {
+		return nil, fmt.Errorf("reading %s: %w: it has %d bytes, but at most %d are allowed", what, errPEM, len(content), maxFile)
 	}
 	var found []*pem.Block
 	for rest := bytes.TrimSpace(content); len(rest) > 0; rest = bytes.TrimSpace(rest) {
 		if !bytes.HasPrefix(rest, []byte("-----BEGIN ")) {
-			return nil, fmt.Errorf("reading %s: %w: block %d does not begin with -----BEGIN", what, ErrPEM, len(found)+1)
+			return nil, fmt.Errorf("reading %s: %w: block %d does not begin with -----BEGIN", what, errPEM, len(found)+1)
 		}
 		block, after := pem.Decode(rest)
 		// pem.Decode skips a malformed block, so the block that it returns must be the first one in rest.
 		if block == nil || bytes.Count(rest[:len(rest)-len(after)], []byte("-----BEGIN ")) != 1 {
-			return nil, fmt.Errorf("reading %s: %w: block %d is damaged or cut off", what, ErrPEM, len(found)+1)
+			return nil, fmt.Errorf("reading %s: %w: block %d is damaged or cut off", what, errPEM, len(found)+1)
 		}
 		found, rest = append(found, block), after
 	}
@@ -48,7 +48,7 @@ func decodeKey(what string, content []byte) (ed25519.PrivateKey, error) {
 		return nil, err
 	}
 	if len(found) != 1 || found[0].Type != blockKey {
-		return nil, fmt.Errorf("reading %s: %w: it must contain one block %q, not %s", what, ErrPEM, blockKey, kinds(found))
+		return nil, fmt.Errorf("reading %s: %w: it must contain one block %q, not %s", what, errPEM, blockKey, kinds(found))
 	}
 	return parseKey(what, found[0].Bytes)
 }
@@ -70,7 +70,7 @@ func parseCertificate(what string, der []byte) (*x509.Certificate, error) {
 		return nil, fmt.Errorf("reading %s: %w", what, err)
 	}
 	if _, ok := certificate.PublicKey.(ed25519.PublicKey); !ok {
-		return nil, fmt.Errorf("reading %s: %w: its key is %v instead of Ed25519", what, ErrCertificate, certificate.PublicKeyAlgorithm)
+		return nil, fmt.Errorf("reading %s: %w: its key is %v instead of Ed25519", what, errCertificate, certificate.PublicKeyAlgorithm)
 	}
 	return certificate, nil
 }

@@ -10,8 +10,8 @@ import (
 	"os"
 )
 
-// ErrRequest is wrapped by errors about a certificate request that cannot be signed.
-var ErrRequest = errors.New("bad certificate request")
+// errRequest is wrapped by errors about a certificate request that cannot be signed.
+var errRequest = errors.New("bad certificate request")
 
 // Request contains the private key of a joining node and its certificate request. The key is never sent.
 type Request struct {
@@ -65,7 +65,7 @@ func (r *Request) Complete(certificateDER []byte, authorities [][]byte) (*Identi
 }
 
 // CSRKey returns the public key (PKIX, DER) of a request after it has checked the signature, which proves that the
-// sender has the private key. Errors wrap [ErrRequest].
+// sender has the private key. Errors wrap errRequest.
 func CSRKey(csr []byte) ([]byte, error) {
 	request, err := parseRequest(csr)
 	if err != nil {
@@ -77,13 +77,13 @@ func CSRKey(csr []byte) ([]byte, error) {
 func parseRequest(csr []byte) (*x509.CertificateRequest, error) {
 	request, err := x509.ParseCertificateRequest(csr)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrRequest, err)
+		return nil, fmt.Errorf("%w: %w", errRequest, err)
 	}
 	if _, ok := request.PublicKey.(ed25519.PublicKey); !ok {
-		return nil, fmt.Errorf("%w: its key is %v instead of Ed25519", ErrRequest, request.PublicKeyAlgorithm)
+		return nil, fmt.Errorf("%w: its key is %v instead of Ed25519", errRequest, request.PublicKeyAlgorithm)
 	}
 	if err := request.CheckSignature(); err != nil {
-		return nil, fmt.Errorf("%w: its signature does not match its key: %w", ErrRequest, err)
+		return nil, fmt.Errorf("%w: its signature does not match its key: %w", errRequest, err)
 	}
 	return request, nil
 }

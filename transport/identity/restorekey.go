@@ -95,7 +95,7 @@ func parseRestoreKey(content []byte) (*x509.Certificate, ed25519.PrivateKey, err
 	}
 	if len(found) != 2 || found[0].Type != blockCertificate || found[1].Type != blockKey {
 		return nil, nil, fmt.Errorf("reading %s: %w: it must contain a certificate and a key, not %s",
-			what, ErrPEM, kinds(found))
+			what, errPEM, kinds(found))
 	}
 	certificate, err := parseCertificate(what, found[0].Bytes)
 	if err != nil {

@@ -27,10 +27,10 @@ const (
 	minSecretVariety = 8
 )
 
-// ErrSecret is wrapped by errors about a text that is not a join secret. The message never contains the text.
-var ErrSecret = errors.New("not a join secret")
+// errSecret is wrapped by errors about a text that is not a join secret. The message never contains the text.
+var errSecret = errors.New("not a join secret")
 
-// ParseSecret returns the secret in a text. It ignores surrounding white space. Errors wrap [ErrSecret].
+// ParseSecret returns the secret in a text. It ignores surrounding white space. Errors wrap errSecret.
 func ParseSecret(text string) (Secret, error) {
 	text = strings.TrimSpace(text)
 	different := map[byte]bool{}
@@ -40,9 +40,9 @@ func ParseSecret(text string) (Secret, error) {
 	const create = "create a random one, for example with `openssl rand -hex 32`"
 	switch {
 	case len(text) < minSecret || len(text) > maxSecret:
-		return Secret{}, fmt.Errorf("%w: it has %d characters instead of %d to %d: %s", ErrSecret, len(text), minSecret, maxSecret, create)
+		return Secret{}, fmt.Errorf("%w: it has %d characters instead of %d to %d: %s", errSecret, len(text), minSecret, maxSecret, create)
 	case len(different) < minSecretVariety:
-		return Secret{}, fmt.Errorf("%w: it has only %d different characters: %s", ErrSecret, len(different), create)
+		return Secret{}, fmt.Errorf("%w: it has only %d different characters: %s", errSecret, len(different), create)
 	}
 	return Secret{[sha256.Size]byte(hash([]byte(text), "rsqld join secret"))}, nil
 }

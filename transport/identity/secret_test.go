@@ -29,7 +29,7 @@ func TestParseSecret(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "0 characters", secretText[1:]: "31 characters", strings.Repeat("password", 100): "7 different", strings.Repeat(secretText, 40): "1280 characters",
 	} {
-		if _, err := ParseSecret(text); !errors.Is(err, ErrSecret) || !strings.Contains(err.Error(), want) || len(text) > 0 && strings.Contains(err.Error(), text[:8]) {
+		if _, err := ParseSecret(text); !errors.Is(err, errSecret) || !strings.Contains(err.Error(), want) || len(text) > 0 && strings.Contains(err.Error(), text[:8]) {
 			t.Errorf("%.40q: %v, want %q", text, err, want)
 		}
 	}
@@ -79,7 +79,7 @@ func FuzzSecret(f *testing.F) {
 	f.Add("\x00\xff short")
 	f.Fuzz(func(t *testing.T, text string) {
 		secret, err := ParseSecret(text)
-		if (err == nil) == secret.IsZero() || err != nil && !errors.Is(err, ErrSecret) {
+		if (err == nil) == secret.IsZero() || err != nil && !errors.Is(err, errSecret) {
 			t.Errorf("%q returns %v", text, err)
 		}
 	})

@@ -24,9 +24,9 @@ type Token struct{ pinned }
 
 const tokenPrefix = "rsqld1"
 
-// ErrToken is wrapped by errors about a text that is not a join token. The message tells which part is wrong and never
+// errToken is wrapped by errors about a text that is not a join token. The message tells which part is wrong and never
 // contains the secret.
-var ErrToken = errors.New("not a join token")
+var errToken = errors.New("not a join token")
 
 // NewToken creates a token for the cluster of an authority's certificate.
 func NewToken(ca *x509.Certificate) Token {
@@ -38,11 +38,11 @@ func (t Token) String() string {
 	return strings.Join(append([]string{tokenPrefix}, t.parts()...), "-")
 }
 
-// ParseToken parses a token. It ignores case and surrounding white space. Errors wrap [ErrToken].
+// ParseToken parses a token. It ignores case and surrounding white space. Errors wrap errToken.
 func ParseToken(text string) (Token, error) {
 	parts := strings.Split(strings.ToLower(strings.TrimSpace(text)), "-")
 	fail := func(format string, args ...any) (Token, error) {
-		return Token{}, fmt.Errorf("%w: "+format, append([]any{ErrToken}, args...)...)
+		return Token{}, fmt.Errorf("%w: "+format, append([]any{errToken}, args...)...)
 	}
 	switch {
 	case text == "":

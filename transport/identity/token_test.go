@@ -59,7 +59,7 @@ func TestTokenTypingErrors(t *testing.T) {
 		for kind, typed := range mistakes {
 			_, err := ParseToken(typed)
 			// A mistake in the check looks like one in the part that it covers.
-			if !errors.Is(err, ErrToken) || !strings.Contains(err.Error(), part) {
+			if !errors.Is(err, errToken) || !strings.Contains(err.Error(), part) {
 				t.Errorf("character %d %s: %v, want it to name the %s", i, kind, err, part)
 			}
 		}
@@ -79,7 +79,7 @@ func TestTokenRefuses(t *testing.T) {
 	}
 	for text, want := range tests {
 		_, err := ParseToken(text)
-		if !errors.Is(err, ErrToken) || !strings.Contains(err.Error(), want) {
+		if !errors.Is(err, errToken) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.40q: %v, want %q", text, err, want)
 		} else if strings.Contains(err.Error(), parts[2]) {
 			t.Errorf("the error repeats the secret: %v", err)
@@ -145,7 +145,7 @@ func FuzzToken(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		token, err := ParseToken(text)
 		if err != nil {
-			if !errors.Is(err, ErrToken) {
+			if !errors.Is(err, errToken) {
 				t.Errorf("the error does not wrap its cause: %v", err)
 			}
 			return

@@ -21,8 +21,8 @@ type UserToken struct {
 
 const userTokenPrefix = "rsqld_"
 
-// ErrUserToken is wrapped by errors about a text that is not a user's token. The message never contains the secret.
-var ErrUserToken = errors.New("not a user's token")
+// errUserToken is wrapped by errors about a text that is not a user's token. The message never contains the secret.
+var errUserToken = errors.New("not a user's token")
 
 // NewUserToken creates a token of a user for the cluster of an authority's certificate.
 func NewUserToken(user string, ca *x509.Certificate) (UserToken, error) {
@@ -37,10 +37,10 @@ func (t UserToken) String() string {
 	return userTokenPrefix + strings.Join(append([]string{t.User}, t.parts()...), "_")
 }
 
-// ParseUserToken parses a token. It ignores surrounding white space. Errors wrap [ErrUserToken].
+// ParseUserToken parses a token. It ignores surrounding white space. Errors wrap errUserToken.
 func ParseUserToken(text string) (UserToken, error) {
 	fail := func(format string, args ...any) (UserToken, error) {
-		return UserToken{}, fmt.Errorf("%w: "+format, append([]any{ErrUserToken}, args...)...)
+		return UserToken{}, fmt.Errorf("%w: "+format, append([]any{errUserToken}, args...)...)
 	}
 	text = strings.TrimSpace(text)
 	rest, is := strings.CutPrefix(text, userTokenPrefix)
@@ -70,10 +70,10 @@ func ParseUserToken(text string) (UserToken, error) {
 func ParseUserSecret(user, secret string) (UserToken, error) {
 	token := UserToken{User: user}
 	if err := CheckName(user); err != nil {
-		return UserToken{}, fmt.Errorf("%w: %w", ErrUserToken, err)
+		return UserToken{}, fmt.Errorf("%w: %w", errUserToken, err)
 	}
 	if problem := decodePart(token.secret[:], secret); problem != "" {
-		return UserToken{}, fmt.Errorf("%w: its secret %s", ErrUserToken, problem)
+		return UserToken{}, fmt.Errorf("%w: its secret %s", errUserToken, problem)
 	}
 	return token, nil
 }

@@ -30,7 +30,7 @@ func TestUserToken(t *testing.T) {
 		"": "does not begin", NewToken(w.authority.Certificate).String(): "it is a join token", text[:40]: "parts",
 		strings.Replace(text, secret, secret[:25], 1): "its secret has 25 characters", "rsqld_!" + text[10:]: "name",
 	} {
-		if _, err := ParseUserToken(typed); !errors.Is(err, ErrUserToken) || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), secret[:20]) {
+		if _, err := ParseUserToken(typed); !errors.Is(err, errUserToken) || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), secret[:20]) {
 			t.Errorf("%q: %v, want %q", typed, err, want)
 		}
 	}
@@ -47,7 +47,7 @@ func FuzzUserToken(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		token, err := ParseUserToken(text)
 		if err != nil {
-			if !errors.Is(err, ErrUserToken) {
+			if !errors.Is(err, errUserToken) {
 				t.Errorf("the error does not wrap its cause: %v", err)
 			}
 			return
@@ -68,7 +68,7 @@ func FuzzRequest(f *testing.F) {
 	f.Fuzz(func(t *testing.T, place uint16, count uint8, with uint64) {
 		csr := edited(good, 0, int(place), int(count)%9, with)
 		if _, err := CSRKey(csr); err != nil {
-			if !errors.Is(err, ErrRequest) {
+			if !errors.Is(err, errRequest) {
 				t.Errorf("the error does not wrap its cause: %v", err)
 			}
 			return

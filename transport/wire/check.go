@@ -74,8 +74,8 @@ func checkAppend(m raft.Append) string {
 			return fmt.Sprintf("entry %d has term %d, behind term %d in an append of term %d", i, entry.ID.Term, previous.Term, m.Term)
 		case entry.Kind > raft.EntryConfiguration:
 			return fmt.Sprintf("entry %d has the unknown kind %d", i, entry.Kind)
-		case len(entry.Data) > MaxEntry:
-			return fmt.Sprintf("entry %d has %d bytes, but at most %d are allowed", i, len(entry.Data), MaxEntry)
+		case len(entry.Data) > maxEntry:
+			return fmt.Sprintf("entry %d has %d bytes, but at most %d are allowed", i, len(entry.Data), maxEntry)
 		}
 		previous = entry.ID
 	}
@@ -125,21 +125,21 @@ func notNewer(what string, id raft.EntryID, term raft.Term) string {
 	return ""
 }
 
-// ErrArguments is wrapped by errors about the arguments of a statement.
-var ErrArguments = errors.New("malformed arguments")
+// errArguments is wrapped by errors about the arguments of a statement.
+var errArguments = errors.New("malformed arguments")
 
 // CheckArguments returns an error if the arguments of a statement are not a packed row, or if there are fewer values
-// than names. The node that executes the SQL checks the number of arguments. Errors wrap [ErrArguments].
+// than names. The node that executes the SQL checks the number of arguments. Errors wrap errArguments.
 func CheckArguments(s *sqlpb.Statement) error {
 	count, err := CountValues(s.GetArgs())
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrArguments, err)
+		return fmt.Errorf("%w: %w", errArguments, err)
 	}
 	if len(s.GetNames()) > count {
-		return fmt.Errorf("%w: %d names for %d values", ErrArguments, len(s.GetNames()), count)
+		return fmt.Errorf("%w: %d names for %d values", errArguments, len(s.GetNames()), count)
 	}
 	if i := slices.Index(s.GetNames(), ""); i >= 0 {
-		return fmt.Errorf("%w: name %d is empty", ErrArguments, i+1)
+		return fmt.Errorf("%w: name %d is empty", errArguments, i+1)
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ func TestCheckArguments(t *testing.T) {
 		"unknown class": {&sqlpb.Statement{Args: []byte{0, 9}}, "value 2 is of the unknown class 9"},
 	} {
 		err := CheckArguments(test.s)
-		if (err == nil) != (test.says == "") || err != nil && (!errors.Is(err, ErrArguments) || !strings.Contains(err.Error(), test.says)) {
+		if (err == nil) != (test.says == "") || err != nil && (!errors.Is(err, errArguments) || !strings.Contains(err.Error(), test.says)) {
 			t.Errorf("%s: got %v, want %q", name, err, test.says)
 		}
 	}

@@ -17,10 +17,10 @@ import (
 const (
 	// MaxClientFrame bounds a frame of a SQL session, in both directions.
 	MaxClientFrame = 32 << 20
-	// MaxEntry bounds the data of one log entry. It equals the default of the setting log.max_entry.
-	MaxEntry = 64 << 20
+	// maxEntry bounds the data of one log entry. It equals the default of the setting log.max_entry.
+	maxEntry = 64 << 20
 	// MaxPeerFrame bounds a frame between members: the largest entry and its envelope.
-	MaxPeerFrame = MaxEntry + 64<<10
+	MaxPeerFrame = maxEntry + 64<<10
 	// MaxJoinFrame bounds a frame of a join, whose sender is not authenticated yet.
 	MaxJoinFrame = 1 << 20
 )

@@ -253,20 +253,20 @@ func TestPeerRefusesFrames(t *testing.T) {
 // TestPeerLargestEntry proves that an entry of the maximum size fits into a frame, and that a larger one is refused.
 func TestPeerLargestEntry(t *testing.T) {
 	m := raft.Append{Envelope: raft.Envelope{From: 1, To: 2, Term: 1},
-		Entries: []raft.Entry{{ID: raft.EntryID{Term: 1, Index: 1}, Data: make([]byte, MaxEntry)}}}
+		Entries: []raft.Entry{{ID: raft.EntryID{Term: 1, Index: 1}, Data: make([]byte, maxEntry)}}}
 	encoded, err := EncodePeer(nil, [16]byte{1}, 1, 0, m)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := DecodePeer(encoded); err != nil || len(got.Message.(raft.Append).Entries[0].Data) != MaxEntry {
+	if got, err := DecodePeer(encoded); err != nil || len(got.Message.(raft.Append).Entries[0].Data) != maxEntry {
 		t.Errorf("decoding it: %v", err)
 	}
 	m.Entries[0].Data = append(m.Entries[0].Data, 0)
 	if _, err := EncodePeer(nil, [16]byte{1}, 1, 0, m); !errors.Is(err, ErrPeerMessage) {
 		t.Errorf("one byte more: %v", err)
 	}
-	m.Entries = []raft.Entry{{ID: raft.EntryID{Term: 1, Index: 1}, Data: make([]byte, MaxEntry/2+1)}}
-	m.Entries = append(m.Entries, raft.Entry{ID: raft.EntryID{Term: 1, Index: 2}, Data: make([]byte, MaxEntry/2+64<<10)})
+	m.Entries = []raft.Entry{{ID: raft.EntryID{Term: 1, Index: 1}, Data: make([]byte, maxEntry/2+1)}}
+	m.Entries = append(m.Entries, raft.Entry{ID: raft.EntryID{Term: 1, Index: 2}, Data: make([]byte, maxEntry/2+64<<10)})
 	if _, err := EncodePeer(nil, [16]byte{1}, 1, 0, m); !errors.Is(err, ErrFrameTooLarge) {
 		t.Errorf("two entries that together are too long: %v", err)
 	}

@@ -76,7 +76,7 @@ func TestRowForm(t *testing.T) {
 func TestRowsRefuse(t *testing.T) {
 	whole := AppendRow(nil, []any{int64(300), 1.5, "text", []byte("blob")})
 	for n := range whole {
-		if _, err := DecodeRows(whole[:n], 4, 1); !errors.Is(err, ErrRow) {
+		if _, err := DecodeRows(whole[:n], 4, 1); !errors.Is(err, errRow) {
 			t.Errorf("%d of %d bytes: %v", n, len(whole), err)
 		}
 	}
@@ -97,7 +97,7 @@ func TestRowsRefuse(t *testing.T) {
 		"no rows, but bytes": {[]byte{0}, 1, 0},
 	}
 	for name, test := range tests {
-		if rows, err := DecodeRows(test.packed, test.columns, test.count); !errors.Is(err, ErrRow) {
+		if rows, err := DecodeRows(test.packed, test.columns, test.count); !errors.Is(err, errRow) {
 			t.Errorf("%s: %v, %v", name, rows, err)
 		}
 	}
@@ -137,10 +137,10 @@ func TestCutRow(t *testing.T) {
 	if _, _, ok := CutRow(broken, len(values)+1); ok {
 		t.Error("a malformed value was split off")
 	}
-	if _, err := CountValues(broken); !errors.Is(err, ErrRow) || !strings.Contains(err.Error(), "value 7 is incomplete text or an incomplete blob") {
+	if _, err := CountValues(broken); !errors.Is(err, errRow) || !strings.Contains(err.Error(), "value 7 is incomplete text or an incomplete blob") {
 		t.Errorf("counting the values of a malformed row: %v", err)
 	}
-	if _, _, err := CutValue(broken[len(row):]); !errors.Is(err, ErrRow) {
+	if _, _, err := CutValue(broken[len(row):]); !errors.Is(err, errRow) {
 		t.Errorf("decoding a malformed value: %v", err)
 	}
 }
@@ -188,7 +188,7 @@ func FuzzDecodeRows(f *testing.F) {
 	f.Fuzz(func(t *testing.T, packed []byte, columns, count int) {
 		rows, err := DecodeRows(packed, columns, count)
 		if err != nil {
-			if !errors.Is(err, ErrRow) {
+			if !errors.Is(err, errRow) {
 				t.Errorf("error without its cause: %v", err)
 			}
 			return

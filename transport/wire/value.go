@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// TimeLayout is the format in which a [time.Time] is bound: text in UTC, in the format of CURRENT_TIMESTAMP and with up to
+// timeLayout is the format in which a [time.Time] is bound: text in UTC, in the format of CURRENT_TIMESTAMP and with up to
 // nine digits of the fraction. Such texts are equal if the times are equal, and sort by time.
-const TimeLayout = "2006-01-02 15:04:05.999999999"
+const timeLayout = "2006-01-02 15:04:05.999999999"
 
 // ErrValue is wrapped by errors about an argument for which SQLite has no storage class.
 var ErrValue = errors.New("cannot be bound")
 
 // ToValue converts an argument of a Go program to a type that [AppendRow] accepts: nil, int64, float64, string or
 // []byte. It accepts nil, integers that fit into an int64, floats, bool (as 0 and 1), string, []byte (nil is NULL),
-// [time.Time] (in [TimeLayout]), named types of these, and pointers to them (nil is NULL). It does not copy a []byte.
+// [time.Time] (in timeLayout), named types of these, and pointers to them (nil is NULL). It does not copy a []byte.
 // Errors wrap [ErrValue].
 func ToValue(v any) (any, error) {
 	switch v := v.(type) {
@@ -32,7 +32,7 @@ func ToValue(v any) (any, error) {
 		if v = v.UTC(); v.Year() < 0 || v.Year() > 9999 {
 			return nil, fmt.Errorf("a time in the year %d %w: SQLite's dates have years from 0 to 9999", v.Year(), ErrValue)
 		}
-		return v.Format(TimeLayout), nil
+		return v.Format(timeLayout), nil
 	case bool:
 		if v {
 			return int64(1), nil

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
@@ -129,6 +128,6 @@ func TestAddedExpressionThatFails(t *testing.T) {
 		if noError(t, b.Close()); len(b.Warnings) != 1 || !strings.Contains(b.Warnings[0], want) {
 			t.Errorf("%s: the warnings are %q", add, b.Warnings)
 		}
-		noError(t, files.Check(copyFiles(t, e).Dir))
+		noError(t, checkFiles(copyFiles(t, e).Dir))
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/durable"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
-	"github.com/rsqld/rsqld/db/memory"
+	"github.com/rsqld/rsqld/db/internal/memory"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft/wal"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/rsqld/rsqld/db/changes"
+	"github.com/rsqld/rsqld/db/internal/changes"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
-	"github.com/rsqld/rsqld/db/memory"
+	"github.com/rsqld/rsqld/db/internal/memory"
 )
 
 // useDatabases fills and reads one database after the other, and then reads all of them again. No request may fail.

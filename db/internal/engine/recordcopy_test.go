@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rsqld/rsqld/db/changes"
+	"github.com/rsqld/rsqld/db/internal/changes"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/transport/wire"

@@ -3,7 +3,7 @@ package engine
 import (
 	"testing"
 
-	"github.com/rsqld/rsqld/db/command"
+	"github.com/rsqld/rsqld/db/internal/command"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/rehearsal"
 )

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
@@ -246,7 +246,7 @@ func TestLostFileIsDamage(t *testing.T) {
 	sound := imageOf(t, s)
 	noError(t, s.Close())
 	noError(t, errors.Join(os.RemoveAll(s.files().First(a).Dir), os.RemoveAll(s.files().First(b).Dir), os.Rename(old, s.files().First(b).Dir)))
-	if err := files.Check(config.Dir); !model.Damaged(err) {
+	if err := checkFiles(config.Dir); !model.Damaged(err) {
 		t.Errorf("checking: %v", err)
 	}
 	config.SnapshotDir = t.TempDir()
@@ -263,7 +263,7 @@ func TestLostFileIsDamage(t *testing.T) {
 	if l.mustSet(s); s.Damage() != nil || rowsOf(t, engineOf(t, s, b), "select * from t") != "1 2" {
 		t.Errorf("after a snapshot: %v", s.Damage())
 	}
-	noError(t, errors.Join(s.Close(), files.Check(config.Dir), os.Remove(s.files().PositionFile())))
+	noError(t, errors.Join(s.Close(), checkFiles(config.Dir), os.Remove(s.files().PositionFile())))
 	if _, err := OpenSet(config); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("opening without the position: %v", err)
 	}
@@ -305,4 +305,28 @@ func TestEmptyFileIsDamage(t *testing.T) {
 	if _, err := s.Engine(a); !model.Damaged(err) || s.Damage() == nil {
 		t.Errorf("opening returns %v, and the damage is %v", err, s.Damage())
 	}
+}
+
+// checkFiles reads all databases in a directory that is not open, and returns an error if one is damaged.
+func checkFiles(dir string) error {
+	root, _, err := files.FindGeneration(dir)
+	if err != nil {
+		return err
+	}
+	position, err := root.Named().ReadPosition()
+	if errors.Is(err, fs.ErrNotExist) {
+		return root.Check()
+	} else if err != nil {
+		return err
+	}
+	for _, id := range position.IDs()[1:] {
+		named, err := root.Named().Find(id)
+		if err == nil {
+			err = named.Check()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return root.Check()
 }

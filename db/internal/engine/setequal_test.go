@@ -14,8 +14,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/rsqld/rsqld/db/command"
-	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/command"
+	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/restorefile"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -248,7 +247,7 @@ func TestVectorIndexInCopies(t *testing.T) {
 	if got := rowsOf(t, e, "select id from vector_top_k('i', '[0,1]', 2)"); got != "2 5" {
 		t.Errorf("the search finds %s", got)
 	}
-	if err := files.Check(copyFiles(t, e).Dir); err != nil {
+	if err := checkFiles(copyFiles(t, e).Dir); err != nil {
 		t.Error(err)
 	}
 }

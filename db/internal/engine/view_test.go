@@ -18,9 +18,9 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
+	"github.com/rsqld/rsqld/db/internal/memory"
 	"github.com/rsqld/rsqld/db/internal/share"
 	"github.com/rsqld/rsqld/db/internal/usage"
-	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 

@@ -3,15 +3,15 @@
 package previous
 
 import (
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // Version returns execution version 1. It panics if package sqlite cannot use its SQLite.
-func Version() engine.Version {
+func Version() db.ExecutionVersion {
 	library, err := sqlite.NewLibrary(previous)
 	if err != nil {
 		panic(err)
 	}
-	return engine.Version{Number: 1, Library: library}
+	return db.ExecutionVersion{Number: 1, Library: library}
 }

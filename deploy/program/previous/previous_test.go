@@ -3,7 +3,7 @@ package previous_test
 import (
 	"testing"
 
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/deploy/program/previous"
 )
@@ -18,6 +18,6 @@ func TestSelfTest(t *testing.T) {
 		t.Error(err)
 	}
 	if v.Library.Version == sqlite.Newest.Version || v.Library.Fingerprint() == sqlite.Newest.Fingerprint() || v.Number != 1 {
-		t.Errorf("version %d has SQLite %s, and version %d has %s", v.Number, v.Library.Version, engine.NewestVersion, sqlite.Newest.Version)
+		t.Errorf("version %d has SQLite %s, and version %d has %s", v.Number, v.Library.Version, db.NewestExecution, sqlite.Newest.Version)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/restore"
 )
 
@@ -87,7 +87,7 @@ func (m *Manifest) check() error {
 	}
 	listed := make(map[string]bool)
 	for _, d := range m.Databases {
-		if err := engine.CheckDatabaseName(d.Name); err != nil {
+		if err := db.CheckDatabaseName(d.Name); err != nil {
 			return err
 		}
 		if _, has := m.Files[d.Name]; !has || listed[d.Name] {

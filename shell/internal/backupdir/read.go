@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db/restore"
 	"github.com/rsqld/rsqld/db/userfile"
 )
 
@@ -75,7 +75,7 @@ func exists(path string) bool {
 }
 
 // File reads the file of a database, and returns it if it has the content that was saved.
-func (b *Backup) File(database string) (r engine.Restorable, err error) {
+func (b *Backup) File(database string) (r restore.File, err error) {
 	r.Path = filepath.Join(b.dir, b.Directory, database+suffix)
 	file, err := os.Open(r.Path)
 	if err != nil {

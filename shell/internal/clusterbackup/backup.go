@@ -7,7 +7,6 @@ import (
 
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/restore"
 	"github.com/rsqld/rsqld/shell/internal/backupdir"
 )
@@ -30,7 +29,7 @@ type Saved struct {
 // Run saves databases and writes the manifest. It has the users as of the end, so that no token is in it that was
 // revoked meanwhile. Only the id of a database tells whether they belong to the saved one.
 func (b Backup) Run(ctx context.Context, databases []restore.Database) (s Saved, err error) {
-	saved, failed := make(map[engine.DatabaseID]bool), make(map[engine.DatabaseID]bool)
+	saved, failed := make(map[restore.DatabaseID]bool), make(map[restore.DatabaseID]bool)
 	for i, d := range databases {
 		step := Step{i + 1, len(databases), d.Name}
 		switch file, err := b.save(ctx, step); {

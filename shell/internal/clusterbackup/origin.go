@@ -6,7 +6,6 @@ import (
 	"strconv"
 
 	"github.com/rsqld/rsqld/db/control"
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/restore"
 )
 
@@ -22,7 +21,7 @@ const (
 
 // origin returns the value of the setting. It ends with the present id, because the name could pass to another tenant
 // just before the setting is stored.
-func (r *Restore) origin(saved restore.Database, present engine.DatabaseID) string {
+func (r *Restore) origin(saved restore.Database, present restore.DatabaseID) string {
 	return fmt.Sprintf("%s/%d/%d", r.Saved.Cluster, saved.ID, present)
 }
 
@@ -37,7 +36,7 @@ func (r *Restore) ReadOrigins(ctx context.Context) error {
 	})
 }
 
-func (r *Restore) isOrigin(saved restore.Database, present engine.DatabaseID) bool {
+func (r *Restore) isOrigin(saved restore.Database, present restore.DatabaseID) bool {
 	return r.status["setting."+originSetting+saved.Name] == r.origin(saved, present)
 }
 
@@ -51,13 +50,13 @@ func (r *Restore) Ownership(d restore.Database) Ownership {
 
 // recordOrigin stores the setting if a later restore needs it, and the cluster can. A database that has its own rows
 // again loses the record of an earlier restore.
-func (r *Restore) recordOrigin(ctx context.Context, d restore.Database, present engine.DatabaseID) error {
+func (r *Restore) recordOrigin(ctx context.Context, d restore.Database, present restore.DatabaseID) error {
 	version, _ := strconv.Atoi(r.status["execution"]) // 0 if the node does not report it
 	if version < firstWithOrigins {
 		return nil
 	}
 	name, origin := originSetting+d.Name, r.origin(d, present)
-	if d.ID == engine.DefaultID || r.Saved.Cluster == r.Present.Cluster && d.ID == present {
+	if d.ID == restore.DefaultID || r.Saved.Cluster == r.Present.Cluster && d.ID == present {
 		origin = ""
 	}
 	return r.set(ctx, map[string]string{name: origin}, map[string]string{name: r.status["setting."+name]})

@@ -12,7 +12,6 @@ import (
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/dump"
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/restore"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
@@ -52,7 +51,7 @@ func OwnershipOf(d restore.Database, saved, present restore.Inventory) (o Owners
 			o.Strangers = append(o.Strangers, now.Name)
 		}
 	}
-	o.IsDoubtful = d.ID != engine.DefaultID && !hasSavedToken && (isSameCluster || o.Strangers != nil)
+	o.IsDoubtful = d.ID != restore.DefaultID && !hasSavedToken && (isSameCluster || o.Strangers != nil)
 	return o
 }
 

@@ -3,7 +3,6 @@ package clusterbackup
 import (
 	"testing"
 
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/restore"
 )
 
@@ -12,7 +11,7 @@ func TestOwnership(t *testing.T) {
 	saved := restore.Inventory{Cluster: "a", Users: ann("write x")}
 	for _, c := range []struct {
 		cluster    string
-		id         engine.DatabaseID
+		id         restore.DatabaseID
 		user       string
 		isDoubtful bool
 	}{

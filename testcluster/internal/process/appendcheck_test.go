@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/testcluster/history"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
+	"github.com/rsqld/rsqld/testcluster/internal/history"
 )
 
 // finish ends the clients. A second call has no effect.

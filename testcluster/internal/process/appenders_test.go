@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/testcluster/history"
 	"github.com/rsqld/rsqld/testcluster/internal/deadline"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
+	"github.com/rsqld/rsqld/testcluster/internal/history"
 )
 
 // appenders are clients that append to the lists of one database and read them in all kinds of transactions, and record the

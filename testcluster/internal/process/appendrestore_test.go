@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/sqlite"
-	"github.com/rsqld/rsqld/testcluster/history"
+	"github.com/rsqld/rsqld/testcluster/internal/history"
 )
 
 // restore replaces the content with a recent backup and records both. The backup is recorded as a transaction that

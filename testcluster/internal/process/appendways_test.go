@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/testcluster/history"
+	"github.com/rsqld/rsqld/testcluster/internal/history"
 )
 
 // request sends steps in one request, sometimes with a short deadline.

@@ -23,7 +23,7 @@ func runConfigured(lifetime string, args []string) int {
 	e := cli.OS()
 	e.Args = args
 	e.Configure = func(config *db.Config) {
-		config.CertificateLifetime, config.ElectionTimeout, config.NoLeaderWait = d, 2*time.Second, 10*time.Second
+		db.MachineOf(config).CertificateLifetime, config.ElectionTimeout, config.NoLeaderWait = d, 2*time.Second, 10*time.Second
 	}
 	return cli.Main(e)
 }

@@ -13,28 +13,23 @@ import (
 	"github.com/rsqld/rsqld/testcluster/internal/release"
 )
 
-// TestUpgradePaused proves that an idle cluster with nodes of a release and of this program has no election, whichever of them
+// TestUpgradePaused proves that an idle cluster with nodes of the previous release and of this program has no election, whichever of them
 // is the leader. It uses the default election timeout, so it needs an otherwise idle machine.
 func TestUpgradePaused(t *testing.T) {
-	for _, r := range release.All {
-		if r.StoresOnly {
-			continue
-		}
-		old, err := r.Program()
-		harness.Must(t, err)
-		for leads, program := range map[string]string{"old": old, "new": Binary} {
-			t.Run(fmt.Sprintf("%s/%s leader", r, leads), func(t *testing.T) {
-				t.Parallel()
-				nodes := startMixed(t, old, Binary)
-				for _, p := range nodes {
-					if p.program == program {
-						p.lead()
-						break
-					}
+	old, err := release.Newest().Program()
+	harness.Must(t, err)
+	for leads, program := range map[string]string{"old": old, "new": Binary} {
+		t.Run(leads+" leader", func(t *testing.T) {
+			t.Parallel()
+			nodes := startMixed(t, old, Binary)
+			for _, p := range nodes {
+				if p.program == program {
+					p.lead()
+					break
 				}
-				stayIdle(t, nodes, 2*time.Minute)
-			})
-		}
+			}
+			stayIdle(t, nodes, 2*time.Minute)
+		})
 	}
 }
 

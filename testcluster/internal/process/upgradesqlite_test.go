@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/testcluster/internal/harness"
 	"github.com/rsqld/rsqld/testcluster/internal/release"
 )
@@ -80,7 +80,7 @@ func updateSQLite(t *testing.T, execution int, before, after string) {
 	var stages []int64
 	for i := range len(u.nodes) + 1 {
 		if i == len(u.nodes) {
-			u.awaitExecution(engine.NewestVersion)
+			u.awaitExecution(db.NewestExecution)
 		} else {
 			u.awaitExecution(execution)
 		}

@@ -7,12 +7,10 @@ import (
 	"log/slog"
 	"net/url"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/rsqld/rsqld/db"
 	rsqld "github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/standin"
 )
 
@@ -23,8 +21,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// TestAlwaysConcurrent proves that the setting alone lets the transactions of a program overlap, and that it needs
-// execution version 6.
+// TestAlwaysConcurrent proves that the setting alone lets the transactions of a program overlap.
 func TestAlwaysConcurrent(t *testing.T) {
 	config := db.Config{Data: t.TempDir(), Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}
 	node, err := db.Open(t.Context(), config)
@@ -33,16 +30,11 @@ func TestAlwaysConcurrent(t *testing.T) {
 	admin, err := node.Connector().Open(t.Context())
 	check(t, err)
 	defer admin.Close()
-	// administer executes a verb, whose error must contain refusal. If that is empty, it must succeed.
-	administer := func(refusal, verb string, args ...string) {
+	set := func(setting string) {
 		t.Helper()
-		results, err := admin.Control(t.Context(), verb, args...)
-		if err == nil {
-			err = results.Close()
-		}
-		if (err == nil) != (refusal == "") || err != nil && !strings.Contains(err.Error(), refusal) {
-			t.Fatalf("%s %v: got %v, want %q", verb, args, err, refusal)
-		}
+		results, err := admin.Control(t.Context(), "set", setting)
+		check(t, err)
+		check(t, results.Close())
 	}
 	dsn := "rsqld://" + node.Address() + "/?cred=" + url.QueryEscape(filepath.Join(config.Data, "admin.pem"))
 	expect := func(lock string, want bool) {
@@ -70,20 +62,10 @@ func TestAlwaysConcurrent(t *testing.T) {
 			}
 		}))
 	}
-	administer("", "set", "sql.transactions=concurrent")
+	set("sql.transactions=concurrent")
 	expect("deferred", false)
-	const setting = "sql.transactions=always-concurrent"
-	administer("", "set", setting)
+	set("sql.transactions=always-concurrent")
 	expect("deferred", true)
 	expect("immediate", true)
 	expect("exclusive", false)
-
-	for range engine.NewestVersion - 6 {
-		administer("", "upgrade", "back")
-	}
-	administer("version 5 does not have the setting "+setting+": reset it", "upgrade", "back")
-	administer("", "set", "sql.transactions=concurrent")
-	administer("", "upgrade", "back")
-	administer(setting+" needs execution version 6", "set", setting)
-	administer("needs execution version 6", "set", "sql.transactions.default=always-concurrent")
 }

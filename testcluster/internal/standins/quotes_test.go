@@ -9,12 +9,11 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db"
-	"github.com/rsqld/rsqld/db/engine"
 	"github.com/rsqld/rsqld/db/standin"
 )
 
 // A connection keeps texts in double quotes, and a LIKE that matches no blobs, from its first statement after an upgrade
-// on. Its cluster has ignored both pragmas when it was opened.
+// on. Its cluster has ignored these values when it was opened.
 func TestQuotesOutliveUpgrades(t *testing.T) {
 	must := func(_ any, err error) {
 		t.Helper()
@@ -35,9 +34,7 @@ func TestQuotesOutliveUpgrades(t *testing.T) {
 		must(nil, results.Close())
 	}
 	must(admin.ExecContext(t.Context(), "CREATE TABLE t(b)", nil))
-	for range engine.NewestVersion - 5 {
-		upgrade("back")
-	}
+	upgrade("back")
 	cred := url.QueryEscape(filepath.Join(config.Data, "admin.pem"))
 	name, err := standin.ParseName("rsqld://" + node.Address() + "/?cred=" + cred)
 	must(name, err)
@@ -63,9 +60,6 @@ func TestQuotesOutliveUpgrades(t *testing.T) {
 		pools[use] = sql.OpenDB(plain{name: name})
 		defer pools[use].Close()
 		must(pools[use].Exec(write))
-	}
-	for range engine.NewestVersion - 6 {
-		upgrade()
 	}
 	pool := sql.OpenDB(plain{name: name})
 	defer pool.Close()

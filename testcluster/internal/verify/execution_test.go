@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/testcluster/internal/launch"
 )
 
@@ -29,7 +29,7 @@ func (n *node) checkExecution(t *testing.T, old programs) {
 // awaitUpgrade waits until a node uses the newest execution version. Each change of the version interrupts reads.
 func (n *node) awaitUpgrade(t *testing.T) *node {
 	t.Helper()
-	n.awaitExecution(t, engine.NewestVersion)
+	n.awaitExecution(t, db.NewestExecution)
 	return n
 }
 

@@ -61,7 +61,7 @@ func TestStores(t *testing.T) {
 		if s.old.Journals {
 			t.Run("journal", func(t *testing.T) { s.checkJournal(t, current) })
 		}
-		if s.feed {
+		if s.old.Release == release.Newest() {
 			t.Run("back", func(t *testing.T) { s.checkReturn(t, current, want[stopped]) })
 		}
 	})

@@ -8,12 +8,11 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
-	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
 // outage is the state of a node that has lost the file of shop, and has skipped acknowledged entries of it.
@@ -88,15 +87,20 @@ func (n *node) awaitOutage(t *testing.T) {
 // checkSkipped checks that the position in a data directory has version 2, and skipped entries of just one database.
 func checkSkipped(t *testing.T, dir, id string) {
 	t.Helper()
-	stored, position := readFile(t, glob(t, dir, "db/databases/*/position")[0]), new(commandpb.StoredPosition)
-	check(t, proto.Unmarshal([]byte(stored[:len(stored)-crc32.Size]), position))
+	stored := readFile(t, glob(t, dir, "db/databases/*/position")[0])
+	position, err := harness.Decode("rsqld.command.v1.StoredPosition", []byte(stored[:len(stored)-crc32.Size]))
+	check(t, err)
 	var skipped []string
-	for _, d := range position.Databases {
-		if d.Skipped > d.Index {
-			skipped = append(skipped, fmt.Sprint(d.Id))
+	for _, database := range position["databases"].([]any) {
+		number := func(field string) int { // 0 if the field is missing
+			n, _ := strconv.Atoi(fmt.Sprint(database.(map[string]any)[field]))
+			return n
+		}
+		if number("skipped") > number("index") {
+			skipped = append(skipped, fmt.Sprint(number("id")))
 		}
 	}
-	if position.Version != 2 || strings.Join(skipped, " ") != id {
+	if position["version"] != 2.0 || strings.Join(skipped, " ") != id {
 		t.Fatalf("the position is %v, want version 2 with skipped entries of the database %s", position, id)
 	}
 }

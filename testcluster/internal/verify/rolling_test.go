@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/rsqld/rsqld/db/engine"
+	"github.com/rsqld/rsqld/db"
 )
 
 // TestRollingUpgrade upgrades three nodes one by one under writes, returns them to the previous release, and upgrades
@@ -17,11 +17,11 @@ import (
 // leaders share an encrypted archive. Each stage adds an idempotency key, and retries those of all earlier stages.
 func TestRollingUpgrade(t *testing.T) {
 	forPrevious(t, func(t *testing.T, old, current programs) {
-		r, switches := startRolling(t, old), old.Execution < engine.NewestVersion
+		r, switches := startRolling(t, old), old.Execution < db.NewestExecution
 		first := r.nodes[0]
 
 		r.replaceAll(t, current)
-		r.awaitExecution(t, engine.NewestVersion)
+		r.awaitExecution(t, db.NewestExecution)
 
 		if switches {
 			first.AwaitSuccess(t, "upgrade", "--back")
@@ -34,7 +34,7 @@ func TestRollingUpgrade(t *testing.T) {
 		if switches {
 			first.AwaitSuccess(t, "upgrade")
 		}
-		r.awaitExecution(t, engine.NewestVersion)
+		r.awaitExecution(t, db.NewestExecution)
 
 		for database, writer := range r.writers {
 			check(t, writer.input.Close())

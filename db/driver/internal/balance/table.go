@@ -32,7 +32,7 @@ type Policy struct {
 type Readiness int
 
 const (
-	// Unreported is the readiness in the reports of an older program. Such a node does not report changes of the members either.
+	// Unreported is the readiness of a member of which the reporting node knows nothing.
 	Unreported Readiness = iota
 	Ready
 	Unready

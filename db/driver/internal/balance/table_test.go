@@ -212,18 +212,6 @@ func TestWhoKnowsReadiness(t *testing.T) {
 	}
 }
 
-// TestOlderNodes proves that a client finds a new member although no node announces it.
-func TestOlderNodes(t *testing.T) {
-	w := newWorld(Policy{Seeds: []string{"n1"}, Prefer: Learners}, 3)
-	for i := range w.members {
-		w.members[i].Readiness = Unreported
-	}
-	sessions := w.pool(3)
-	w.join()
-	w.use(sessions, refreshInterval+time.Second)
-	wantSessions(t, sessions, 0, 0, 0, 3)
-}
-
 // TestNAT proves that a client which reaches no advertised address spreads over its seeds.
 func TestNAT(t *testing.T) {
 	w := newWorld(Policy{Seeds: []string{"gate:1", "gate:2"}, Spread: true}, 3)

@@ -18,7 +18,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/read"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/engine/writer"
-	"github.com/rsqld/rsqld/db/memory"
+	"github.com/rsqld/rsqld/db/internal/memory"
 	"github.com/rsqld/rsqld/db/sqlite"
 )
 

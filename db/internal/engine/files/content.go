@@ -6,7 +6,7 @@ import (
 	"io"
 	"sort"
 
-	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 	"github.com/rsqld/rsqld/snapshot"
 )
 

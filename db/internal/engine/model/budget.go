@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 )
 
 // Budget is an amount of work, either permitted or done.

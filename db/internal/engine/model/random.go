@@ -1,6 +1,6 @@
 package model
 
-import "github.com/rsqld/rsqld/db/command/commandpb"
+import "github.com/rsqld/rsqld/db/internal/command/commandpb"
 
 // RandomKey is the secret from which a script or a transaction derives its random numbers, together with the seed of
 // the command or the step. Unlike that seed, it enters neither a result nor the result chain. Zero selects the

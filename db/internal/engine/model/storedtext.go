@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 )
 
 // A stored result contains the text of its error and no code. This file is the only place that reads such texts, so

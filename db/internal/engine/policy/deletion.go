@@ -3,7 +3,7 @@ package policy
 import (
 	"slices"
 
-	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )

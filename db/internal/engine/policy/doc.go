@@ -8,6 +8,6 @@
 // # Dropped tables
 //
 // DROP TABLE runs without foreign keys, so that it changes no other table. Package writer checks at the end of the
-// transaction that no row has lost its parent. rebuild.go has the guesses with which earlier execution versions chose
+// transaction that no row has lost its parent. replay_old.go has the guesses with which earlier execution versions chose
 // such drops, because their logs must still replay.
 package policy

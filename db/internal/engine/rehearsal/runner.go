@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 
-	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/read"
 	"github.com/rsqld/rsqld/db/internal/engine/room"

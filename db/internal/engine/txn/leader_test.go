@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rsqld/rsqld/db/command"
-	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/command"
+	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/raft"

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/rsqld/rsqld/db/command"
-	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/command"
+	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/raft"
 )

@@ -5,8 +5,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/control"
+	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/fault"

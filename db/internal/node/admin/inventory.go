@@ -7,8 +7,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/rsqld/rsqld/db/command/commandpb"
 	"github.com/rsqld/rsqld/db/control"
+	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/internal/node/session"
 	"github.com/rsqld/rsqld/db/internal/node/trust"

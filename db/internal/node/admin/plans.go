@@ -13,10 +13,10 @@ import (
 	"unicode/utf8"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/metric"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/internal/node/session"
 	"github.com/rsqld/rsqld/db/internal/rows"
-	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/raft"

@@ -93,7 +93,7 @@ func TestVerbsOfLearners(t *testing.T) {
 			t.Errorf("%s: got %v for the learner and %v for its client", name, a, b)
 		}
 	}
-	refused := strings.Fields("authority_key rehearse cancel_here waits_here costs_here sessions_here top_here")
+	refused := strings.Fields("authority_key rehearse cancel_here waits_here costs_here")
 	for name, role := range documentedRoles(t) {
 		if role == admin {
 			refused = append(refused, name)

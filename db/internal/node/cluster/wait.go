@@ -15,7 +15,7 @@ import (
 	"github.com/rsqld/rsqld/raft"
 )
 
-// An entry can take minutes: before execution version 5, and on a node that has missed the rehearsal of a long write.
+// An entry can take minutes on a node that has missed the rehearsal of a long write.
 // A request that depends on it waits while this node makes progress, and only a deadline of the client's own ends it
 // earlier. Other writes wait for a limited time and are not proposed meanwhile, so that their outcome is known.
 

@@ -17,8 +17,8 @@ import (
 func TestNewLeaderLacksAcknowledgedWrite(t *testing.T) {
 	var isPaused [4]atomic.Bool // by the number of the node
 	pauseWrites := func(node int, config *db.Config) {
-		next := config.SQLFault
-		config.SQLFault = func(op sqlite.FaultOp, file string, offset int64, n int) int {
+		next := db.MachineOf(config).SQLFault
+		db.MachineOf(config).SQLFault = func(op sqlite.FaultOp, file string, offset int64, n int) int {
 			for op == sqlite.FaultWrite && strings.HasSuffix(file, "-wal") && isPaused[node].Load() {
 				time.Sleep(cluster.RetryDelay)
 			}

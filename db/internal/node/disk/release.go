@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/raft"

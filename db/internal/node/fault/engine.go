@@ -5,13 +5,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine"
 	"github.com/rsqld/rsqld/db/internal/engine/files"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/system"
+	"github.com/rsqld/rsqld/db/internal/memory"
 	"github.com/rsqld/rsqld/db/internal/share"
-	"github.com/rsqld/rsqld/db/memory"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )

@@ -10,11 +10,10 @@ import (
 )
 
 // parseBallots reads a word for each member, with a letter for each database. A dash is no value, and "!" an unreadable
-// copy. "<2" follows copies from node 2, "old:" precedes an earlier release, and "+" a learner.
+// copy. "<2" follows copies from node 2, and "+" precedes a learner.
 func parseBallots(text string) (ballots []Ballot, voters []raft.ID) {
 	for i, word := range strings.Fields(text) {
 		word, isLearner := strings.CutPrefix(word, "+")
-		word, isOld := strings.CutPrefix(word, "old:")
 		word, source, isCopy := strings.Cut(word, "<")
 		var votes []Vote
 		for id, letter := range word {
@@ -26,9 +25,6 @@ func parseBallots(text string) (ballots []Ballot, voters []raft.ID) {
 			votes = append(votes, v)
 		}
 		b := NewBallot(raft.ID(i+1), word, votes)
-		if isOld {
-			b.Votes = nil
-		}
 		ballots = append(ballots, b)
 		if !isLearner {
 			voters = append(voters, b.Node)
@@ -40,30 +36,25 @@ func parseBallots(text string) (ballots []Ballot, voters []raft.ID) {
 // Each decision is shown as the right value and the members that differ.
 func TestDecide(t *testing.T) {
 	for ballots, want := range map[string]string{
-		"a a b":            "a[3]",
-		"a - -":            "[]",
-		"a b -":            "[1 2]",
-		"a b":              "[1 2]deadlock",
-		"a b c":            "[1 2 3]deadlock",
-		"a a b b -":        "[1 2 3 4]",
-		"a a b +b +b":      "a[3 4 5]",
-		"a a !":            "a[3]",
-		"a ! !":            "[]",
-		"ax bx ay":         "a[2] x[3]",
-		"ax bx c-":         "[1 2 3]deadlock x[]",
-		"a b a<1":          "[1 2 3]",
-		"a - a<1":          "[]",
-		"a a b<1":          "a[3]",
-		"b a a<1":          "a[1]",
-		"a a<1 a<1":        "a[]",
-		"b a<9 a<9":        "[1 2 3]",
-		"b a<3 a<2":        "[1 2 3]",
-		"a a<1 a<2 b b":    "b[1 2 3]",
-		"ax ay old:ax":     "a[] x[2]",
-		"ax ax old:ay":     "a[] x[] ax[3]",
-		"ay old:ax old:ax": "[] [] ax[1]",
-		"a<2 old:a old:b":  "[] [1 2 3]",
-		"a<2 old:a old:a":  "a[]",
+		"a a b":         "a[3]",
+		"a - -":         "[]",
+		"a b -":         "[1 2]",
+		"a b":           "[1 2]deadlock",
+		"a b c":         "[1 2 3]deadlock",
+		"a a b b -":     "[1 2 3 4]",
+		"a a b +b +b":   "a[3 4 5]",
+		"a a !":         "a[3]",
+		"a ! !":         "[]",
+		"ax bx ay":      "a[2] x[3]",
+		"ax bx c-":      "[1 2 3]deadlock x[]",
+		"a b a<1":       "[1 2 3]",
+		"a - a<1":       "[]",
+		"a a b<1":       "a[3]",
+		"b a a<1":       "a[1]",
+		"a a<1 a<1":     "a[]",
+		"b a<9 a<9":     "[1 2 3]",
+		"b a<3 a<2":     "[1 2 3]",
+		"a a<1 a<2 b b": "b[1 2 3]",
 	} {
 		var got []string
 		for _, d := range Decide(parseBallots(ballots)) {

@@ -20,7 +20,7 @@ type askers struct {
 	last map[string]time.Time
 }
 
-// add ignores an invalid address, such as the empty one of a command or of an earlier release.
+// add ignores an invalid address, such as the empty one of a command.
 func (a *askers) add(address string) {
 	if cluster.CheckAddress("the address", address) != nil {
 		return

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/rsqld/rsqld/db/command"
+	"github.com/rsqld/rsqld/db/internal/command"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/engine/rehearsal"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"

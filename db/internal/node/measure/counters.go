@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/engine"
+	"github.com/rsqld/rsqld/db/internal/metric"
 	"github.com/rsqld/rsqld/db/internal/usage"
-	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/raft/wal"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"

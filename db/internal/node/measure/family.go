@@ -1,6 +1,6 @@
 package measure
 
-import "github.com/rsqld/rsqld/db/metric"
+import "github.com/rsqld/rsqld/db/internal/metric"
 
 // Gauge returns a metric with one current value.
 func Gauge(name, help string, value float64) metric.Family {

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/metric"
 	"github.com/rsqld/rsqld/db/internal/node/measure"
-	"github.com/rsqld/rsqld/db/metric"
 )
 
 // MaxBytes returns the maximum size that applies to a database, or 0 if it has none.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/control"
+	"github.com/rsqld/rsqld/db/internal/metric"
 	"github.com/rsqld/rsqld/db/internal/node/survey"
-	"github.com/rsqld/rsqld/db/metric"
 )
 
 // A survey waits seconds for a silent member, and scrapes must not time out just then. So a scrape waits only for

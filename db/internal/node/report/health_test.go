@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/control"
+	"github.com/rsqld/rsqld/db/internal/metric"
 	"github.com/rsqld/rsqld/db/internal/node/survey"
 	"github.com/rsqld/rsqld/db/internal/node/task"
-	"github.com/rsqld/rsqld/db/metric"
 )
 
 // valuesOf returns the numbers of a metric by their labels, which are joined with commas.

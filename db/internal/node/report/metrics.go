@@ -4,11 +4,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rsqld/rsqld/db/internal/metric"
 	"github.com/rsqld/rsqld/db/internal/node/disk"
 	"github.com/rsqld/rsqld/db/internal/node/measure"
 	"github.com/rsqld/rsqld/db/internal/node/session"
 	"github.com/rsqld/rsqld/db/internal/node/verify"
-	"github.com/rsqld/rsqld/db/metric"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 

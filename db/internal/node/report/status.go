@@ -10,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
+	"github.com/rsqld/rsqld/db/internal/node/store"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
@@ -58,8 +59,8 @@ func (rp *Reporter) isSuccessor() bool {
 const stopping = "this node is stopping"
 
 // CheckReady returns an error unless this node has applied the recently committed entries, its log and its disk have
-// space and do not hang, its clock is right, it knows a leader, it has its vote, its replication is not stuck, and it is not stopping.
-// If its data are older than lag, it tries to catch up, at most for wait.
+// space and do not hang, its clock is right, it knows a leader, its cluster accepts writes, it has its vote, its
+// replication is not stuck, and it is not stopping. If its data are older than lag, it tries to catch up, at most for wait.
 func (rp *Reporter) CheckReady(ctx context.Context, lag, wait time.Duration) *fault.Error {
 	notReady := func(format string, args ...any) *fault.Error {
 		return &fault.Error{Class: sqlpb.Class_CLASS_STALE, Message: "not ready: " + fmt.Sprintf(format, args...)}
@@ -91,6 +92,9 @@ func (rp *Reporter) CheckReady(ctx context.Context, lag, wait time.Duration) *fa
 	}
 	if leader, _, _ := rp.replica.Leader(); leader == 0 {
 		return rp.cluster.NoQuorum()
+	}
+	if text, remedy := store.Unserved(rp.engine); text != "" {
+		return notReady("%s: %s", text, remedy)
 	}
 	if err := rp.progress.CheckReplication(); err != nil {
 		return notReady("%v", err)

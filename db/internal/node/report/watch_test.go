@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rsqld/rsqld/db/metric"
+	"github.com/rsqld/rsqld/db/internal/metric"
 )
 
 // The console shows the 99th percentile of the last complete period, and forgets earlier writes.

@@ -10,7 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/internal/node/store"
-	"github.com/rsqld/rsqld/internal/spelling"
+	"github.com/rsqld/rsqld/db/sqltext"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -103,7 +103,7 @@ func (sv *Server) unknownError(name string) *fault.Error {
 	for _, d := range sv.databases.Databases() {
 		names = append(names, d.Name)
 	}
-	if similar := spelling.Nearest(name, names); similar != "" {
+	if similar := sqltext.Nearest(name, names); similar != "" {
 		return fault.NoDatabase("there is no database %.80q: did you mean %q?", name, similar)
 	}
 	return fault.NoDatabase("there is no database %.80q: `rsqld database list` shows the names", name)

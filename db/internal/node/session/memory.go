@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/sqltext"

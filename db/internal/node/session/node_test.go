@@ -5,7 +5,7 @@ import (
 	"reflect"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/memory"
+	"github.com/rsqld/rsqld/db/internal/memory"
 	"github.com/rsqld/rsqld/testcluster/whole"
 )
 

@@ -15,7 +15,7 @@ type valuesRequest interface {
 // valuesOf returns the session values with which a request begins.
 func (s *Session) valuesOf(r valuesRequest) model.SessionValues {
 	v := s.engine.DecodeSessionValues(r.GetSessionValues())
-	if s.beginsInOtherZone(r) && model.SessionSwitches.In(s.engine.Execution()) {
+	if s.beginsInOtherZone(r) {
 		v.Switches |= sqlite.NoLocalTime
 	}
 	return v

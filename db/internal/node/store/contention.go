@@ -64,8 +64,7 @@ func (c *contention) add(database string, isAlwaysConcurrent, wrote bool, waited
 // contentionRemedy returns how the transactions of a database can overlap.
 func contentionRemedy(database string, isAlwaysConcurrent bool) string {
 	if isAlwaysConcurrent {
-		return "sql.transactions does not apply to BEGIN EXCLUSIVE, txlock=exclusive or lazy, retries of RunTx, " +
-			"and drivers before 0.5.0 that ask for the lock"
+		return "sql.transactions does not apply to BEGIN EXCLUSIVE, txlock=exclusive or lazy, and retries of RunTx"
 	}
 	return "with txlock=concurrent (BEGIN CONCURRENT), or after `rsqld set sql.transactions." + database +
 		"=always-concurrent`, they overlap, but the application must retry conflicts"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/internal/node/store"

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/rsqld/rsqld/db/command/commandpb"
+	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/disk"
 	"github.com/rsqld/rsqld/db/internal/node/fault"

@@ -8,7 +8,7 @@ type Check string
 // Checks contains all health checks, the most urgent ones first.
 var Checks []Check
 
-// The health checks. docs/metrics.md describes them, and TestHealthChecks in testcluster/nodes causes their faults.
+// The health checks. docs/metrics.md describes them, and TestHealthChecks in testcluster/internal/nodes causes their faults.
 var (
 	Quorum            = declare("quorum")
 	Leader            = declare("leader")

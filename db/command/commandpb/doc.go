@@ -1,3 +1,0 @@
-// Package commandpb, which is for rsqld's own use, contains the generated code for the commands in the log.
-// db/command/command.proto defines and documents them.
-package commandpb

@@ -1,0 +1,91 @@
+//go:build verify
+
+package verify
+
+import (
+	"errors"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/testcluster/internal/launch"
+	"github.com/rsqld/rsqld/testcluster/internal/release"
+)
+
+// servedVersion is the first execution version under which the checkout accepts writes.
+const servedVersion = 10
+
+func needsStop(r release.Release) bool { return !r.StoresOnly && r.Execution < servedVersion }
+
+// TestStopAll kills all nodes of an old release under writes, and starts only the voters with the checkout. They must
+// accept writes without the learner, and not under the old rules. The learner is refused until it has the new program.
+func TestStopAll(t *testing.T) {
+	forReleases(t, needsStop, func(t *testing.T, old, current programs) {
+		first := newNode(t, old.rsqld)
+		first.addArchive(t, old)
+		voters := startCluster(t, first)
+		learner := first.sibling(t, "learner").join(t, first, filepath.Join(first.Data, "join-token"), "--learner")
+		old.use(t, "schema", dsn(voters...))
+		writer := startLoad(t, old, dsn(voters...))
+		writer.awaitWrites(t, 50)
+		for _, n := range append(voters, learner) {
+			n.Kill()
+		}
+		writer.Kill()
+
+		for _, n := range voters {
+			n.Program = current.rsqld
+			n.launch(t)
+		}
+		first.AwaitSuccess(t, "sql", "-c", "CREATE TABLE IF NOT EXISTS later AS SELECT uuid4() AS v")
+		for _, n := range voters {
+			n.AwaitSuccess(t, "health", "--ready")
+			n.awaitExecution(t, servedVersion) // the next version waits for the learner
+			n.checkWrites(t, writer.acknowledged(t))
+		}
+
+		learner.launch(t)
+		launch.Await(t, "the refusal of the old program", func() error {
+			for _, n := range voters {
+				if strings.Contains(n.Log.String(), "take a backup, stop all nodes") {
+					return nil
+				}
+			}
+			return errors.New("no voter names the steps")
+		})
+		learner.Kill()
+		learner.Program = current.rsqld
+		learner.start(t).awaitExecution(t, db.NewestExecution)
+		learner.checkWrites(t, writer.acknowledged(t))
+		first.Run(t, "verify")
+		first.verifyArchive(t)
+	})
+}
+
+// TestHeldBelowServedVersion starts a cluster that cluster.upgrade=manual holds at an old execution version. It reads,
+// and names the command after which it writes.
+func TestHeldBelowServedVersion(t *testing.T) {
+	forReleases(t, needsStop, func(t *testing.T, old, current programs) {
+		n := newNode(t, old.rsqld).start(t)
+		n.Run(t, "sql", "-c", "CREATE TABLE kept AS SELECT 'before' AS v")
+		n.Run(t, "set", "cluster.upgrade=manual")
+		n.Stop(t)
+
+		n.Program = current.rsqld
+		n.launch(t)
+		n.AwaitSuccess(t, "sql", "-c", "SELECT v FROM kept")
+		const write, remedy = "INSERT INTO kept VALUES ('after')", "rsqld set cluster.upgrade=auto"
+		n.refuses(t, remedy, "sql", "-c", write)
+		if _, err := n.Try("health", "--ready"); err == nil {
+			t.Error("the node is ready, although it accepts no writes")
+		}
+		n.checkExecution(t, old)
+
+		n.Run(t, "set", "cluster.upgrade=auto")
+		n.awaitUpgrade(t).Run(t, "sql", "-c", write)
+		n.expect(t, "SELECT v FROM kept", "before\nafter")
+		n.Run(t, "upgrade", "--back")
+		n.refuses(t, "restore a backup", "upgrade", "--back")
+	})
+}
