@@ -45,13 +45,15 @@ func (t *awsTools) load(ctx context.Context, options ...func(*config.LoadOptions
 	}
 	settings, err := config.LoadDefaultConfig(ctx, options...)
 	if err != nil {
-		return settings, fmt.Errorf("reading the profile [%s] in %s: %w",
+		return settings, fmt.Errorf("reading the AWS_… variables and the profile [%s] in %s: %w",
 			profileName(), cmp.Or(t.file, "the files of the AWS tools"), err)
 	}
 	return settings, nil
 }
 
-func profileName() string { return cmp.Or(os.Getenv("AWS_PROFILE"), "default") }
+func profileName() string {
+	return cmp.Or(os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), "default")
+}
 
 // checkFiles refuses the files that the SDK would take for empty ones. It would then continue with another identity or
 // another endpoint. The usual files need not be readable, because a service often has no access to its HOME.

@@ -25,11 +25,11 @@ type loader struct {
 func newLoader(t *testing.T, columns int) *loader {
 	l := &loader{fakeClient: newFake(), columns: columns, refuse: map[string]*driver.Error{}}
 	names := &answer{columns: []driver.Column{{Name: "name"}, {Name: "type"}, {Name: "dflt_value"}, {Name: "pk"},
-		{Name: "notnull"}}}
+		{Name: "notnull"}, {Name: "hidden"}}}
 	for i := range columns {
-		names.rows = append(names.rows, []any{fmt.Sprintf("c%d", i), "", nil, int64(0), int64(0)})
+		names.rows = append(names.rows, []any{fmt.Sprintf("c%d", i), "", nil, int64(0), int64(0), int64(0)})
 	}
-	l.prefix["SELECT name, type, dflt_value, pk, \"notnull\" FROM builtin.pragma_table_info"] = names
+	l.prefix["SELECT name, type, dflt_value, pk, \"notnull\", hidden FROM builtin.pragma_table_xinfo"] = names
 	l.prefix["INSERT INTO"], l.answers[definitionSQL] = &answer{}, &answer{}
 	l.onExecute = l.load
 	return l

@@ -42,6 +42,8 @@ type Options struct {
 	Name string
 	// Table contains the columns of the table that receives the rows. It is empty if the table is created from the file.
 	Table []Column
+	// Generated contains the folded names of its generated columns, which Table lacks.
+	Generated []string
 
 	Format    Format
 	Separator string // one byte
