@@ -16,9 +16,6 @@ import (
 	"github.com/rsqld/rsqld/db/userfile"
 )
 
-// gzipBegin is the first byte of a compressed file.
-const gzipBegin = 0x1f
-
 // awsTools reads the environment variables and the files of the AWS tools with the AWS SDK.
 type awsTools struct {
 	file      string            // the only file, if it is set
@@ -70,8 +67,8 @@ func (t *awsTools) checkFiles() error {
 		if err != nil && t.file != "" {
 			return userfile.HideSecret(err)
 		}
-		// Such a file begins with a section or a comment in ASCII. A byte order mark and gzip do not.
-		if len(content) > 0 && (content[0] >= utf8.RuneSelf || content[0] == gzipBegin) {
+		// Such a file begins with a section or a comment in ASCII. A byte order mark and gzip (0x1f) do not.
+		if len(content) > 0 && (content[0] >= utf8.RuneSelf || content[0] == 0x1f) {
 			return fmt.Errorf("%s is not plain text: save it as UTF-8 without a byte order mark, "+
 				"and do not compress it", path)
 		}

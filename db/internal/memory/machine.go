@@ -2,7 +2,6 @@ package memory
 
 import (
 	"fmt"
-	"io/fs"
 	"math"
 	"os"
 
@@ -16,37 +15,27 @@ const defaultShare = 4
 //
 // An LXC container may show its limit only in /proc/meminfo. The default never exceeds that limit. It is not a quarter
 // of the limit, because a small container would then refuse requests that fit into it.
-func Default() int64 { return defaultOf(Available(), os.DirFS("/")) }
-
-func defaultOf(available int64, root fs.FS) int64 {
-	return max(Least, min(available/defaultShare, memTotal(root)))
+func Default() int64 {
+	meminfo, _ := os.ReadFile("/proc/meminfo") // only Linux has this file, and a sandbox may hide it
+	return defaultOf(available(), string(meminfo))
 }
 
-// memTotal returns the memory that /proc/meminfo reports, or unlimited. Only Linux has this file, and a sandbox may
-// hide it.
-func memTotal(root fs.FS) int64 {
-	text, err := fs.ReadFile(root, "proc/meminfo")
-	if err != nil {
-		return unlimited
+func defaultOf(available int64, meminfo string) int64 {
+	limit, kib := available/defaultShare, int64(0)
+	if _, err := fmt.Sscanf(meminfo, "MemTotal: %d kB", &kib); err == nil {
+		limit = min(limit, kib<<10)
 	}
-	var kib int64
-	if _, err := fmt.Sscanf(string(text), "MemTotal: %d kB", &kib); err != nil {
-		return unlimited
-	}
-	return kib << 10
+	return max(Least, limit)
 }
 
-// Available returns how many bytes this process may use: the memory of the machine or the limit of its control group,
+// available returns how many bytes this process may use: the memory of the machine or the limit of its control group,
 // whichever is smaller. It returns the largest int64 if neither is known.
-func Available() int64 {
-	available := uint64(unlimited)
+func available() int64 {
+	least := uint64(math.MaxInt64)
 	for _, limit := range []memlimit.Provider{memlimit.FromSystem, memlimit.FromCgroup} {
 		if bytes, err := limit(); err == nil { // an error means that there is no limit, or that it is hidden
-			available = min(available, bytes)
+			least = min(least, bytes)
 		}
 	}
-	return int64(available)
+	return int64(least)
 }
-
-// unlimited is the value if there is no limit.
-const unlimited = math.MaxInt64

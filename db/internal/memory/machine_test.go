@@ -1,13 +1,13 @@
 package memory
 
 import (
+	"math"
 	"testing"
-	"testing/fstest"
 )
 
 // The machine has memory, and a node takes a part of it by default.
 func TestDefault(t *testing.T) {
-	if available, limit := Available(), Default(); available < 64<<20 || available == unlimited || limit > max(Least, available/2) {
+	if available, limit := available(), Default(); available < 64<<20 || available == math.MaxInt64 || limit > max(Least, available/2) {
 		t.Errorf("%d bytes are available, and the default limit is %d", available, limit)
 	}
 }
@@ -22,12 +22,8 @@ func TestDefaultInContainer(t *testing.T) {
 		"MemTotal: much\n":                              host / 4,
 		"":                                              host / 4,
 	} {
-		root := fstest.MapFS{"proc/meminfo": {Data: []byte(meminfo)}}
-		if got := defaultOf(host, root); got != want {
+		if got := defaultOf(host, meminfo); got != want {
 			t.Errorf("with %q, the default is %d, want %d", meminfo, got, want)
 		}
-	}
-	if got := defaultOf(host, fstest.MapFS{}); got != host/4 {
-		t.Errorf("without /proc, the default is %d", got)
 	}
 }

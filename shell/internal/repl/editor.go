@@ -70,7 +70,7 @@ func NewTerminal(history *History, complete func(line string, pos int) (head str
 	os.Stdin = input
 	t.liner = liner.NewLiner()
 	os.Stdin = terminal
-	t.columns = terminalColumns()
+	t.columns, _ = terminalSize()
 	if err := keepOutput(); err != nil {
 		return nil, errors.Join(fmt.Errorf("setting the mode of the terminal: %w", err), t.liner.Close())
 	}
@@ -175,7 +175,7 @@ func (t *Terminal) edit(prompt, before, after string) (string, error) {
 		if isNarrow {
 			return t.readPlain(prompt)
 		}
-		defer func() { t.columns = terminalColumns() }()
+		defer func() { t.columns, _ = terminalSize() }()
 		return t.liner.PromptWithSuggestion(prompt, before+after, utf8.RuneCountInString(before))
 	})
 	if errors.Is(err, liner.ErrPromptAborted) {

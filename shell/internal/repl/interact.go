@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"runtime"
 	"strings"
 
 	"github.com/rsqld/rsqld/db/driver"
@@ -55,8 +56,8 @@ func (s *Shell) Interact(ctx context.Context, editor Editor) error {
 	if s.Confirm == nil {
 		s.Confirm = func(_ context.Context, question string) (bool, error) { return ask(editor, question) }
 	}
-	if terminal, is := editor.(*Terminal); is && !terminal.plain {
-		s.height = terminalHeight
+	if terminal, is := editor.(*Terminal); is && !terminal.plain && runtime.GOOS != "windows" {
+		s.height = func() int { _, lines := terminalSize(); return lines }
 		s.hasTypedAhead = terminal.keyboard.hasInput
 	}
 	s.greet()

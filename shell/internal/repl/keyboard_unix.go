@@ -156,12 +156,3 @@ func (k *keyboard) inputWithin(pause time.Duration) bool {
 
 // isPasted returns false, because the keyboard converts pasted tabs to text.
 func isPasted() bool { return false }
-
-// terminalHeight returns the number of lines of standard output, or 0 if it is not known.
-func terminalHeight() int {
-	size, err := unix.IoctlGetWinsize(unix.Stdout, unix.TIOCGWINSZ)
-	if err != nil {
-		return 0
-	}
-	return int(size.Row)
-}

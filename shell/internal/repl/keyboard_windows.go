@@ -38,8 +38,5 @@ func isPasted() bool {
 // isAborting returns false, because the line editor reads Ctrl-C itself.
 func (*keyboard) isAborting() bool { return false }
 
-// terminalHeight returns 0, so that only .pager on starts a pager.
-func terminalHeight() int { return 0 }
-
 // hasInput returns false. Only the automatic pager asks, which Windows lacks.
 func (*keyboard) hasInput() bool { return false }

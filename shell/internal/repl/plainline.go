@@ -19,13 +19,12 @@ const (
 	minEditColumns = 10
 )
 
-// terminalColumns returns the width of standard output, or 0 if it has none.
-func terminalColumns() int {
-	columns, _, err := term.GetSize(int(os.Stdout.Fd()))
-	if err != nil {
-		return 0
+// terminalSize returns the size of standard output, or zeros if it has none.
+func terminalSize() (columns, lines int) {
+	if columns, lines, err := term.GetSize(int(os.Stdout.Fd())); err == nil {
+		return columns, lines
 	}
-	return columns
+	return 0, 0
 }
 
 // readPlain reads a whole line that liner cannot edit, so that no part of it is left for the next prompt.
