@@ -93,7 +93,7 @@ type guide struct {
 func (g guide) applyOverRelease() {
 	released := run(g.t, "git", "show", "e8b2c897ed619ff8df95ab39688aac941b53b5d9:deploy/kubernetes.yaml")
 	must(g.t, os.WriteFile(filepath.Join(g.dir, "released.yaml"), []byte(released), 0o600))
-	patch := g.commands("## Replace the Kubernetes manifest of 0.4.0")
+	patch := g.commands("## On Kubernetes")
 	for serverSide, first := range map[string]string{"false": "", "true": patch} {
 		strategy := g.shell(strings.ReplaceAll(`kubectl() { command kubectl --namespace server-SIDE "$@"; }
 			apply() { kubectl apply --server-side=SIDE --validate=strict -f "$1"; }

@@ -19,6 +19,7 @@
 //
 //   - TestStores: a data directory opens whole: stopped, killed under load, and with its databases behind its log. So
 //     do backups, dumps, archives, restore keys, logins, journals of migrations, and a directory with an outage.
+//   - TestStopAll, TestHeldBelowServedVersion: a killed cluster starts with the new program, and writes under no old rule.
 //   - TestToolchains: programs of two versions of Go share clusters, data directories and archives.
 //   - TestStoppedByIndex: a cluster that a wrong index has stopped runs again.
 //
@@ -27,7 +28,7 @@
 //   - TestDocumentedNames: the Go names that the manual shows exist.
 //   - TestSource, TestModulesAreTidy: all modules and build tags pass vet, staticcheck and go mod tidy -diff.
 //
-// With -short, TestStores uses only the previous release and 0.1.0, and TestToolchains does not run.
+// With -short, only the previous release and 0.1.0 are built, and TestToolchains does not run.
 //
 // The program of each release writes its stores during the test, and reads them to determine what the new program
 // must find. The list of releases names the features of each, and the tests check with the old program that the
