@@ -36,7 +36,7 @@ func (e *Environment) dial(ctx context.Context, t target) (cluster, repl.Client,
 		return e.dialAddress(ctx, t)
 	}
 	cluster, client, err := e.dialAddress(ctx, t)
-	if !t.isImplied || t.only != "" || !isDown(err) || ctx.Err() != nil {
+	if !t.isImplied || !isDown(err) || ctx.Err() != nil {
 		return cluster, client, err
 	}
 	var others string
