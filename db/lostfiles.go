@@ -72,6 +72,6 @@ func (n *Node) endService(why error) {
 		return
 	}
 	n.log.Error("the node stops because it has lost its files", "node", n.self.Node, "err", why)
-	n.replica.Fail(fmt.Errorf("%w: put it back, or remove the node (`rsqld remove %d`) and join a new one",
+	n.replica.Fail(fmt.Errorf("%w: put it back, or add a new node, and then remove this one (`rsqld remove %d`)",
 		why, n.self.Node))
 }

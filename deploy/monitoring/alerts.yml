@@ -16,7 +16,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The member {{ $labels.node }} is unreachable"
-          action: "Start the node again, or replace it with `rsqld replace OLD NEW`."
+          action: "Start the node again. If it is lost, add another node, and then run `rsqld remove` for this one."
       - alert: RsqldDiskAlmostFull
         expr: max by (job, check, node) (rsqld_health_warnings{check="disk"}) > 0
         for: 1m

@@ -67,7 +67,7 @@ func (e *Environment) acceptLoss(dir string, yes bool) error {
 			return usageError("--accept-loss cannot be undone: make a copy of %s, and add --yes", dir)
 		}
 		fmt.Fprintf(e.Stdout, "\nAfter this, the node has lost entries that it acknowledged. In a cluster with other voters this can\n"+
-			"revert acknowledged writes: remove the node and join a new one instead. This cannot be undone.\n")
+			"revert acknowledged writes: add a new node and remove this one instead. This cannot be undone.\n")
 		if err := e.requireYes(); err != nil {
 			return err
 		}
@@ -147,7 +147,7 @@ func printDatabases(w io.Writer, d *offline.Databases, uneven error) error {
 		fmt.Fprintf(table, "\nSome databases cannot be used:\n%v\nThe node starts with the others. It repairs these from its log or from another node; "+
 			"if it cannot, restore or drop them.\n", d.Damage)
 	case d.Damage != nil:
-		fmt.Fprintf(table, "\nThe databases cannot be used: %v\nIn a cluster, remove the node and join a new one. "+
+		fmt.Fprintf(table, "\nThe databases cannot be used: %v\nIn a cluster, add a new node, and then remove this one. "+
 			"Otherwise see `rsqld recover`, or restore an archive or backups.\n", d.Damage)
 	case uneven != nil:
 		fmt.Fprintf(table, "\nThe node cannot continue without other nodes: %v.\n", uneven)
@@ -186,8 +186,8 @@ func outcome(i *wal.Inspection) string {
 	case i.Damage == nil:
 		return "The start uses this log."
 	case i.EndUnknown != nil:
-		return fmt.Sprintf("The start fails: %v. Remove the node from the cluster (`rsqld remove %d`)\n"+
-			"and join a new one; if no other node is left, restore a backup, or see --accept-loss.", i.EndUnknown, i.Node)
+		return fmt.Sprintf("The start fails: %v. Add a new node, and then remove this one (`rsqld remove %d`);\n"+
+			"if no other node is left, restore a backup, or see --accept-loss.", i.EndUnknown, i.Node)
 	}
 	with := fmt.Sprintf("The start repairs the log without loss if the database has applied entry %d. Otherwise ",
 		i.Needed.Index)

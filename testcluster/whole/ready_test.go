@@ -128,7 +128,7 @@ func TestWaitingIsNotStuck(t *testing.T) {
 		c.must(holder.Exec("rollback"))
 		c.must(<-done)
 
-		// At a few moments, a leader whose links become this slow at once loses its quorum (docs/install.md).
+		// At a few moments, a leader whose links become this slow at once loses its quorum (docs/cluster.md).
 		time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(1130 * time.Millisecond)))
 		c.Network.Throttle(Apart(c.Leader().number), 120_000)
 		begun := time.Now()
