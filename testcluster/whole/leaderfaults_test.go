@@ -51,7 +51,7 @@ func TestPreferredLeaderWithoutMajority(t *testing.T) {
 		if toFirst == 0 || toFirst > 1+*seconds/30 {
 			c.Errorf("%d transfers to n1", toFirst)
 		}
-		c.must(admin.Do(Single, time.Second))
+		c.must(admin.Do(kindSingle, time.Second))
 	})
 }
 

@@ -60,7 +60,9 @@ func TestArm64(t *testing.T) {
 	second.Start()
 	first.eventuallyUpgrade([]string{"upgrade", "back"})
 	AwaitVoters(t, 3, first, second, arm.Start())
-	first.refuses("replace the nodes of one architecture", "upgrade")
+	if printed, code := first.subcommand("upgrade"); code == 0 || !strings.Contains(printed, "replace the nodes of one architecture") {
+		t.Errorf("the upgrade of a mixed cluster exits with %d: %s", code, printed)
+	}
 
 	first.Exec(fmt.Sprintf(`create table number as
 		with recursive n(i) as (select %d union all select (i * 1103515245 + 12345) %% 2147483648 from n limit 3000)
