@@ -193,7 +193,7 @@ func (k *keeper) report(h *History) {
 	k.config.Witness.Lacks(h.Epoch, gaps, h.end())
 	isRestorable := k.isRestorable(h)
 	k.update(func(s *Status) {
-		if s.Verified, s.Missing, s.restorable = h.Verified, missing, isRestorable && !s.recheck; emptied {
+		if s.Verified, s.Missing, s.Restorable = h.Verified, missing, isRestorable && !s.recheck; emptied {
 			s.Gaps, s.LastGap = s.Gaps+1, time.Now()
 		}
 	})

@@ -48,7 +48,7 @@ func (s *shipper) step(ctx context.Context) error {
 			err = s.follower.step(ctx, chain.Index)
 		}
 		s.update(func(status *Status) {
-			if status.restorable || !leading {
+			if status.Restorable || !leading {
 				status.Current = later(status.Current, s.backlog.settle(status.Archived))
 			}
 		})
@@ -116,7 +116,7 @@ func (s *shipper) ship(ctx context.Context, last bool) error {
 		if !s.current().writing {
 			return nil
 		}
-		s.update(func(s *Status) { s.writing, s.restorable = false, false })
+		s.update(func(s *Status) { s.writing, s.Restorable = false, false })
 		if !s.tenure.mayFinish() {
 			return nil
 		}
@@ -233,7 +233,7 @@ func (s *shipper) skip(ctx context.Context, applied raft.Index) error {
 	s.update(func(status *Status) {
 		if status.First, status.Archived = resume+1, resume; isNew {
 			status.Gaps, status.LastGap = status.Gaps+1, time.Now()
-			status.restorable, status.recheck = false, true
+			status.Restorable, status.recheck = false, true
 		}
 	})
 	return nil

@@ -115,6 +115,8 @@ func (w LongWrite) Progress() string {
 type ArchiveState struct {
 	// Age is the time since all applied entries were archived, in seconds.
 	Age float64 `json:"age_seconds"`
+	// Unconfirmed reports that the leader has not yet found the newest state restorable, as before the first snapshot is complete.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 	// Waiting is the time for which a running call to the store has had no answer, in seconds.
 	Waiting float64 `json:"waiting_seconds,omitempty"`
 	// Missing is the number of entries that have not expired and cannot be restored.

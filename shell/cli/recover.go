@@ -167,7 +167,7 @@ func recoveryAdvice(c *offline.Choice, copies []offline.Copy) string {
 		}
 	}
 	if lost := c.Lost(); lost != "" {
-		fmt.Fprintf(&b, "removed permanently: %s\n", lost)
+		fmt.Fprintf(&b, "a recovery removes permanently: %s\n", lost)
 	}
 	fmt.Fprint(&b, rowsAdvice(c), keyAdvice(c))
 	return b.String()

@@ -34,8 +34,7 @@ func TestStatus(t *testing.T) {
 
 func TestStatusScreen(t *testing.T) {
 	for want, node := range map[string]string{
-		"unknown without a leader":           `{"role":"follower"}`,
-		"unknown: the release of the leader": `{"role":"leader","version":"0.2.0"}`,
+		"unknown without a leader": `{"role":"follower"}`,
 		"healed: n2: shop at 2026-01-02T03:04:05Z (diverged: why); it had acknowledged writes": `{"name":"n2",
 			"healings":[{"database":"shop","time":"2026-01-02T03:04:05Z","kind":"diverged","reason":"why",
 			"acknowledged":true}]}`,
@@ -43,6 +42,18 @@ func TestStatusScreen(t *testing.T) {
 		w := newWorld("status")
 		w.cluster.rows = map[string][][]any{"survey": {{`{"tolerates":-1,"nodes":[` + node + `]}`}}}
 		mustContain(t, w.output(t, 1), "No majority", want)
+	}
+}
+
+// An archive counts as complete only once it can be restored.
+func TestStatusOfArchive(t *testing.T) {
+	for state, want := range map[string]string{
+		`{"age_seconds":2}`:                    "has all writes that are older than 2s",
+		`{"age_seconds":2,"unconfirmed":true}`: "not confirmed yet",
+	} {
+		w := newWorld("status")
+		w.cluster.rows = map[string][][]any{"survey": {{`{"tolerates":-1,"archive":` + state + `}`}}}
+		mustContain(t, w.output(t, 1), want)
 	}
 }
 

@@ -58,19 +58,18 @@ func printSurvey(w io.Writer, s control.Survey) error {
 }
 
 func describeArchive(s control.Survey) string {
-	leader := slices.IndexFunc(s.Nodes, func(n control.SurveyedNode) bool { return n.Role == "leader" })
 	switch {
 	case s.Archive != nil && (s.Archive.Error != "" || s.Archive.Missing > 0 && !s.Archive.Accepted):
 		return "see the warnings"
+	case s.Archive != nil && s.Archive.Unconfirmed:
+		return "not confirmed yet: the leader is checking it, or writing a snapshot"
 	case s.Archive != nil && s.Archive.Missing > 0:
 		return fmt.Sprintf("has an acknowledged gap, and the later writes that are older than %v",
 			wholeSeconds(s.Archive.Age))
 	case s.Archive != nil:
 		return fmt.Sprintf("has all writes that are older than %v", wholeSeconds(s.Archive.Age))
-	case leader < 0:
+	case !slices.ContainsFunc(s.Nodes, func(n control.SurveyedNode) bool { return n.Role == "leader" }):
 		return "unknown without a leader"
-	case s.Nodes[leader].Connected == nil:
-		return "unknown: the release of the leader does not report it"
 	}
 	return "none at the leader"
 }

@@ -140,7 +140,7 @@ func (rp *Reporter) archiveState() *control.ArchiveState {
 	state := &control.ArchiveState{Age: time.Since(s.Current).Seconds(), Waiting: s.Waiting.Seconds(),
 		RecentGap: slices.ContainsFunc(rp.incidents.Warnings(), survey.ArchiveGap.Is)}
 	if rp.replica.Status().Role == raft.Leader { // the count of a former leader is outdated
-		state.Missing, state.Accepted = s.Missing, rp.acceptsGaps()
+		state.Missing, state.Accepted, state.Unconfirmed = s.Missing, rp.acceptsGaps(), !s.Restorable
 	}
 	if s.Err != nil {
 		state.Error, state.Conflict = s.Err.Error(), errors.Is(s.Err, archive.ErrConflict)
