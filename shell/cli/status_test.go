@@ -48,8 +48,8 @@ func TestStatusScreen(t *testing.T) {
 // An archive counts as complete only once it can be restored.
 func TestStatusOfArchive(t *testing.T) {
 	for state, want := range map[string]string{
-		`{"age_seconds":2}`:                    "has all writes that are older than 2s",
-		`{"age_seconds":2,"unconfirmed":true}`: "not confirmed yet",
+		`{"age_seconds":1.5}`:                    "has all writes that are older than 2s",
+		`{"age_seconds":1.5,"unconfirmed":true}`: "not confirmed yet",
 	} {
 		w := newWorld("status")
 		w.cluster.rows = map[string][][]any{"survey": {{`{"tolerates":-1,"archive":` + state + `}`}}}
