@@ -20,6 +20,7 @@
 //   - TestStores: a data directory opens whole: stopped, killed under load, and with its databases behind its log. So
 //     do backups, dumps, archives, restore keys, logins, journals of migrations, and a directory with an outage.
 //   - TestStopAll, TestHeldBelowServedVersion: a killed cluster starts with the new program, and writes under no old rule.
+//   - TestCommandAtOldNode: the new command changes no more rights than it names at a node that ignores its options.
 //   - TestToolchains: programs of two versions of Go share clusters, data directories and archives.
 //   - TestStoppedByIndex: a cluster that a wrong index has stopped runs again.
 //

@@ -73,7 +73,7 @@ func TestHeldBelowServedVersion(t *testing.T) {
 		n.Stop(t)
 
 		n.Program = current.rsqld
-		n.launch(t)
+		n.launch(t, "--name", "renamed")
 		n.AwaitSuccess(t, "sql", "-c", "SELECT v FROM kept")
 		const write, remedy = "INSERT INTO kept VALUES ('after')", "rsqld set cluster.upgrade=auto"
 		n.refuses(t, remedy, "sql", "-c", write)
@@ -81,11 +81,41 @@ func TestHeldBelowServedVersion(t *testing.T) {
 			t.Error("the node is ready, although it accepts no writes")
 		}
 		n.checkExecution(t, old)
+		joiner := n.sibling(t, "joiner")
+		joiner.Program = old.rsqld
+		joiner.launch(t, "--join", n.Address, "--token", "@"+filepath.Join(n.Data, "join-token"))
+		launch.Await(t, "the refusal of the old program", func() error {
+			if !strings.Contains(joiner.Log.String(), "a release that is too old") {
+				return errors.New("the joining node has not been refused")
+			}
+			return nil
+		})
+		if strings.Contains(n.Log.String(), "published a new name") {
+			t.Error("the node has changed its name under the old rules")
+		}
 
 		n.Run(t, "set", "cluster.upgrade=auto")
 		n.awaitUpgrade(t).Run(t, "sql", "-c", write)
 		n.expect(t, "SELECT v FROM kept", "before\nafter")
 		n.Run(t, "upgrade", "--back")
 		n.refuses(t, "restore a backup", "upgrade", "--back")
+	})
+}
+
+// TestCommandAtOldNode runs the command of the checkout at a node that was not restarted yet. Whichever options that
+// node ignores, nobody gets or loses more rights than the command names.
+func TestCommandAtOldNode(t *testing.T) {
+	forReleases(t, needsStop, func(t *testing.T, old, current programs) {
+		n := newNode(t, old.rsqld).start(t)
+		token := strings.TrimSpace(n.Run(t, "user", "add", "ann"))
+		n.Program = current.rsqld
+		_, err := n.Try("user", "token", "ann", "--role", "read", "-o", filepath.Join(t.TempDir(), "ann.pem"))
+		checkRefusal(t, err, "a certificate has the role and the lifetime of its user")
+		if _, err := n.Try("user", "revoke", "ann", "--label", "unknown"); err == nil {
+			t.Error("the revocation of an unknown label succeeds")
+		}
+		if _, err := n.tryAs(token, "sql", "-c", "SELECT 1"); err != nil {
+			t.Errorf("the token without that label has ended: %v", err)
+		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"runtime"
 	"slices"
@@ -163,6 +164,9 @@ func (mg *Manager) checkRequest(request *joinpb.JoinRequest) error {
 	if !slices.ContainsFunc(request.Executions, func(x *sqlpb.Execution) bool { return proto.Equal(x, inUse) }) {
 		return fmt.Errorf("the joining node cannot execute version %d, which this cluster uses: "+
 			"run the rsqld of the other nodes, on their platform (%s/%s)", inUse.Version, runtime.GOOS, runtime.GOARCH)
+	}
+	if !slices.ContainsFunc(request.Executions, func(x *sqlpb.Execution) bool { return x.Version >= model.ServedVersion }) {
+		return errors.New("the joining node runs a release that is too old: run the rsqld of the other nodes")
 	}
 	if err := cluster.CheckAddress("the joiner's address", request.Address); err != nil {
 		return err

@@ -23,7 +23,7 @@ func Unserved(root *engine.Engine) (text, remedy string) {
 		return text, "run `rsqld set cluster.upgrade=auto`"
 	}
 	return text, "start a majority of the voters with this release; the leader then upgrades the cluster, " +
-		"after the repair of any damaged database"
+		"after the repair of any damaged database; if that cannot be repaired now, run `rsqld upgrade`"
 }
 
 // awaitServed waits until the cluster accepts SQL that writes. It fails at once if only the operator can bring that about.
@@ -42,7 +42,7 @@ func (sh *shared) awaitServed(ctx context.Context) *fault.Error {
 		case root.ManualUpgrade():
 			return fault.Denied("%s: %s", text, remedy)
 		case sh.replica.WaitApplied(ctx, applied+1) != nil:
-			return fault.Busy(text + ": try again when the leader has upgraded it")
+			return fault.Busy(text + ": try again when the leader has upgraded it; `rsqld status` says what it waits for")
 		}
 	}
 }
