@@ -118,6 +118,34 @@ func TestRecoveryJumps(t *testing.T) {
 	})
 }
 
+// A client that has seen a write which the recovery lacks gets an error, and not just the older rows.
+func TestRecoveryTellsClients(t *testing.T) {
+	t.Parallel()
+	Start(t, Options{}, func(c *Cluster) {
+		survivor, lost := c.loseMajority("default")
+		survivor.recoverAlone()
+		survivor.Start()
+		c.awaitReady()
+		kept := survivor.db.Status().Raft.Applied
+		for _, level := range []driver.Level{driver.LevelSession, ""} {
+			for seen, want := range map[raft.Index]error{1: nil, lost: driver.ErrGone, kept: nil} {
+				connector := c.Connector(driver.Config{Addresses: []string{survivor.Address()}, Level: level})
+				conn, err := connector.Open(c.Context())
+				c.must(err)
+				conn.SetMinIndex(uint64(seen))
+				results, err := conn.Execute(c.Context(), driver.Request{SQL: "select * from jumped"})
+				if err == nil {
+					err = results.Close()
+				}
+				if !errors.Is(err, want) {
+					c.Errorf("a read at the level %q after the index %d: %v, want %v", level, seen, err, want)
+				}
+				c.must(conn.Close())
+			}
+		}
+	})
+}
+
 // The first start discards the log, so it waits for a database that the recovery has seen intact. A file that returns
 // gets the entries that it lacks, and another recovery gives up one that does not.
 func TestJumpNeedsAllDatabases(t *testing.T) {

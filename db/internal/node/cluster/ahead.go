@@ -17,6 +17,9 @@ const usualLag = 100 * time.Millisecond
 // RefuseAhead returns an error if a client has seen an entry that the cluster does not have. Without a quorum that is
 // not known, and it returns nil.
 func (pr *Progress) RefuseAhead(ctx context.Context, seen raft.Index) *fault.Error {
+	if refused := pr.refuseAbandoned(seen); refused != nil {
+		return refused
+	}
 	if seen <= pr.replica.Applied() || seen <= pr.replica.Last().Index {
 		return nil
 	}
@@ -32,8 +35,28 @@ func (pr *Progress) RefuseAhead(ctx context.Context, seen raft.Index) *fault.Err
 			"client has seen may be lost: restart it", seen, end)}
 }
 
+// IsAbandoned reports whether the recovery of this node has given up the entry at an index.
+func (pr *Progress) IsAbandoned(index raft.Index) bool {
+	return pr.self.Gap.Kept.Index < index && index < pr.self.Gap.End
+}
+
+// refuseAbandoned returns an error if a client has seen an abandoned entry. The error's index is one of the new history,
+// so a client that goes on is told once.
+func (pr *Progress) refuseAbandoned(seen raft.Index) *fault.Error {
+	if !pr.IsAbandoned(seen) {
+		return nil
+	}
+	gap := pr.self.Gap
+	return &fault.Error{Class: sqlpb.Class_CLASS_GONE, Index: gap.End, Message: fmt.Sprintf(
+		"this client has seen log index %d, but a recovery has returned the cluster to an older state, that of index %d; "+
+			"writes that the client has seen may be lost: restart it", seen, gap.Kept.Index)}
+}
+
 // waitSeen is waitApplied for an index that a client has named. The wait ends when RefuseAhead refuses it.
 func (pr *Progress) waitSeen(ctx context.Context, seen raft.Index) *fault.Error {
+	if refused := pr.refuseAbandoned(seen); refused != nil {
+		return refused
+	}
 	if seen <= pr.replica.Applied() || seen <= pr.replica.Last().Index {
 		return pr.waitApplied(ctx, seen)
 	}
