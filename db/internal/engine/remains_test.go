@@ -100,6 +100,26 @@ func TestNoDeletedValues(t *testing.T) {
 	noError(t, errors.Join(draft.Close(), copied.Close(), export.Close()))
 }
 
+// The samples of a renamed table still serve the planner, so a backup keeps them.
+func TestSamplesOfRenamedTable(t *testing.T) {
+	t.Parallel()
+	l, e := openAt(t, model.NewestVersion)
+	l.must(e, `create table former(a); create index by_a on former(a);
+		with recursive n(i) as (select 1 union all select i + 1 from n where i < 500) insert into former select i % 50 from n`)
+	l.must(e, "analyze")
+	l.must(e, "alter table former rename to present")
+	draft, err := e.Backup(t.Context(), func(BackupState) {})
+	noError(t, err)
+	const samples = "select count(*) from sqlite_stat4 where idx = 'by_a'"
+	want, err := model.QueryInt(plainConn(t, e.file()), samples)
+	noError(t, err)
+	got, err := model.QueryInt(plainConn(t, savedFile(t, draft, draft.Bytes)), samples)
+	noError(t, errors.Join(err, draft.Close()))
+	if got != want || want == 0 {
+		t.Errorf("the backup has %d of %d samples", got, want)
+	}
+}
+
 // No backup contains a deleted coordinate of an R-tree, whatever its module and its columns.
 func TestNoDeletedCoordinates(t *testing.T) {
 	t.Parallel()

@@ -55,6 +55,8 @@ func TestToolchains(t *testing.T) {
 			check(t, err)
 			c := startMatching(t, old, want)
 			c.checkStores(t, builds...)
+			c.kill(t) // this release is upgraded with a stop
+			c.start(t, builds[1])
 			c.roll(t, builds[0], builds[1], builds[0])
 			for _, program := range builds {
 				c.checkJoin(t, program)

@@ -1,6 +1,7 @@
 package indexcheck
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -58,9 +59,20 @@ func currentSamples(conn *sqlite.Conn, samples []sample) (current []sample, err 
 	if err != nil {
 		return nil, err
 	}
+	// The planner goes by the index, because a sample keeps the former name of a renamed table.
+	names, err := model.QueryAll(conn, "SELECT name, tbl_name FROM main.sqlite_schema WHERE type = 'index'",
+		func(row *sqlite.Stmt) [2]string { return [2]string{row.ColumnText(0), row.ColumnText(1)} })
+	if err != nil {
+		return nil, err
+	}
+	tableOf := make(map[string]string)
+	for _, pair := range names {
+		tableOf[sqltext.FoldName(pair[0])] = pair[1]
+	}
 	ofTable := make(map[string][]sample)
 	for _, s := range samples {
-		ofTable[sqltext.FoldName(s.table)] = append(ofTable[sqltext.FoldName(s.table)], s)
+		name := sqltext.FoldName(cmp.Or(tableOf[sqltext.FoldName(s.index)], s.table))
+		ofTable[name] = append(ofTable[name], s)
 	}
 	for _, t := range tables {
 		found, err := t.currentSamples(conn, ofTable[sqltext.FoldName(t.name)])
