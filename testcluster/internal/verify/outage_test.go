@@ -26,23 +26,33 @@ func (s *stores) checkOutage(t *testing.T, current programs, before map[string]s
 	others := maps.Clone(want)
 	delete(others, shop)
 	t.Run("log", func(t *testing.T) {
-		n := s.open(t, current, outage)
-		n.awaitOutage(t)
+		n := s.openOutage(t, current)
 		s.checkRows(t, n, others)
 		n.Stop(t)
 		copyDir(t, filepath.Join(s.file(stopped), lost), filepath.Join(n.Data, lost))
-		n.start(t).in(shop).AwaitSuccess(t, "sql", "-c", "SELECT * FROM counter")
+		n.launch(t)
+		n.in(shop).AwaitSuccess(t, "sql", "-c", "SELECT * FROM counter")
 		s.checkRows(t, n, want)
 	})
 	t.Run("archive", func(t *testing.T) {
-		n := s.open(t, current, outage)
-		n.awaitOutage(t)
+		n := s.openOutage(t, current)
 		n.Run(t, "set", "cluster.upgrade=auto")
 		stored := archive{dir: s.file(outage + ".archive"), key: n.archive.key}
 		n.awaitUpgrade(t).in(shop).Run(t, stored.after("archive", "--yes", "restore")...)
 		s.checkRows(t, n, want)
 		s.checkDatabases(t, n, stopped)
 	})
+}
+
+// openOutage starts a copy of the state outage. That is held at its execution version, so the node may not be ready.
+func (s *stores) openOutage(t *testing.T, p programs) *node {
+	t.Helper()
+	n := s.node
+	s.copy(t, s.file(outage), n.Data)
+	n.Program = p.rsqld
+	n.launch(t)
+	n.awaitOutage(t)
+	return &n
 }
 
 // writeOutage lets the release write the state outage, and updates the rows of the databases that it changes. It
