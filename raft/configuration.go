@@ -99,7 +99,7 @@ func (c Configuration) AppendBinary(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// DecodeConfiguration decodes the result of AppendBinary. Its errors wrap errConfiguration.
+// DecodeConfiguration decodes the result of AppendBinary.
 func DecodeConfiguration(b []byte) (Configuration, error) {
 	if len(b) == 0 || b[0] != configurationFormat {
 		return Configuration{}, fmt.Errorf("%w: format byte is not %d", errConfiguration, configurationFormat)

@@ -113,7 +113,7 @@ func (a *Arrivals) remove(path string) error {
 	return nil
 }
 
-// Receive prepares the file for a snapshot. It returns errTaken during another transfer. The caller must close the
+// Receive prepares the file for a snapshot. It fails during another transfer. The caller must close the
 // Incoming.
 func (a *Arrivals) Receive(manifest Manifest) (*Incoming, error) {
 	if err := manifest.Check(); err != nil {

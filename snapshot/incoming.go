@@ -241,7 +241,7 @@ func (in *Incoming) Outline(chunk int, outline []byte) ([]byte, error) {
 }
 
 // Put writes a chunk. If blocks is not empty, content holds only the blocks that differ from its Outline. Put refuses a
-// chunk with a wrong hash with errChunk, and then also discards the content at its position.
+// chunk with a wrong hash, and then also discards the content at its position.
 func (in *Incoming) Put(ctx context.Context, chunk int, blocks, content []byte) error {
 	if chunk < 0 || chunk >= len(in.hashes) {
 		return fmt.Errorf("%w: chunk %d of %d", errChunk, chunk, len(in.hashes))

@@ -28,8 +28,6 @@ var (
 	ErrRefused = sqlconn.ErrRefused
 	// errCancelled means that a stream was cancelled and its connection is still open.
 	errCancelled = errors.New("stream cancelled")
-	// errFirstFrame means that the first frame of a stream was not complete in time.
-	errFirstFrame = sqlconn.ErrFirstFrame
 	// ErrFingerprint means that the answering node belongs to another cluster than the join token. No request was sent
 	// to it.
 	ErrFingerprint = errors.New("the answering node belongs to another cluster than the token")
@@ -94,7 +92,7 @@ func explain(err error) error {
 	case errors.Is(err, quic.ErrTransportClosed), errors.Is(err, quic.ErrStreamClosed), errors.Is(err, quic.ErrServerClosed):
 		return ErrClosed
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return errFirstFrame
+		return sqlconn.ErrFirstFrame
 	}
 	return err
 }

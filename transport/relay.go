@@ -13,7 +13,7 @@ import (
 )
 
 // Relay opens a session at a peer. OnSession of the peer serves it with this node as the Principal. Nothing is sent
-// before the first Flush. The error wraps errNotConnected if there is no connection.
+// before the first Flush. It fails if there is no connection.
 func (e *Endpoint) Relay(ctx context.Context, to raft.ID) (*Stream, error) {
 	s, err := e.openStream(ctx, to, peerpb.StreamHeader_KIND_RELAY)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/rsqld/rsqld/transport/identity"
+	"github.com/rsqld/rsqld/transport/internal/sqlconn"
 	"github.com/rsqld/rsqld/transport/wire"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -278,7 +279,7 @@ func TestFirstFrameTimeout(t *testing.T) {
 		if _, err := endOf(s).Writer().Write([]byte{200}); err != nil {
 			t.Fatal(err)
 		}
-		if err := <-errs; !errors.Is(err, errFirstFrame) {
+		if err := <-errs; !errors.Is(err, sqlconn.ErrFirstFrame) {
 			t.Errorf("the session's first Recv: %v", err)
 		}
 		if err := s.Recv(new(sqlpb.ServerFrame)); err != io.EOF {

@@ -205,7 +205,7 @@ func (c *incomingChunk) receive(stream snapshotStream, stall time.Duration) (chu
 		}
 	}
 	if chunk.err = stream.recvWithin(stall, &c.message, maxChunk); chunk.err != nil {
-		if errors.Is(chunk.err, errFirstFrame) {
+		if errors.Is(chunk.err, sqlconn.ErrFirstFrame) {
 			chunk.err = errStalled
 		}
 		return chunk

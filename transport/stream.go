@@ -110,7 +110,8 @@ func write(w writer, p []byte) error {
 // not be called again.
 func (s *Stream) Recv(m proto.Message) error { return s.recv(m, wire.Limit(m)) }
 
-// recvWithin is recv for a frame that must be complete within a time. Otherwise the error wraps errFirstFrame.
+// recvWithin is recv for a frame that must be complete within a time. Otherwise the error wraps
+// sqlconn.ErrFirstFrame.
 func (s *Stream) recvWithin(within time.Duration, m proto.Message, limit int) error {
 	if err := s.receiver.AwaitFirst(within); err != nil {
 		return err
@@ -125,7 +126,7 @@ func (s *Stream) recv(m proto.Message, limit int) error {
 		return err
 	}
 	err = explain(err)
-	if !errors.Is(err, errFirstFrame) {
+	if !errors.Is(err, sqlconn.ErrFirstFrame) {
 		s.end(err)
 	}
 	return fmt.Errorf("receiving: %w", err)

@@ -95,8 +95,9 @@ func TestRestoreFromOtherPlatform(t *testing.T) {
 		`create index i on t(exp(x)); insert into t select value / 1e4 from generate_series(1, 4500)"`,
 		`backup "`+backup+`"`, `dump "`+dump+`"`, "archive snapshot")
 	for line, database := range map[string]string{
-		`restore --yes "` + backup + `"`: "default", `restore --yes "` + dump + `"`: "default",
-		`archive restore --into copy "` + store + `"`: "copy",
+		`restore --database default --yes "` + backup + `"`: "default",
+		`restore --database default --yes "` + dump + `"`:   "default",
+		`archive restore --into copy "` + store + `"`:       "copy",
 	} {
 		if got := atNode(t, config, line, "sql --database "+database+" "+check); !strings.Contains(got, "4500") {
 			t.Errorf("after %s, the rows with the values of the cluster are %s", line, got)

@@ -28,6 +28,10 @@ func TestUserNeedsDatabase(t *testing.T) {
 	}
 	o.must(`sql --database shop -c ".user add ed database=*"`)
 	o.must("user token early")
+	o.fails("user set di --role write", 1, "remove it and add it again")
+	o.fails(`sql -c ".user set di --role read"`, 1, "needs the option database")
+	o.must("user set early --role read")
+	o.must("user set di --role admin")
 }
 
 // A flag that cannot take effect is refused before the command connects.

@@ -109,8 +109,10 @@ func printNode(w io.Writer, n control.SurveyedNode) {
 	if n.Role != control.Unreachable {
 		lag = fmt.Sprint(n.Lag)
 	}
-	if n.Free > 0 {
+	if n.Free >= 1<<30 {
 		free = fmt.Sprintf("%.1f GiB", float64(n.Free)/(1<<30))
+	} else if n.Free > 0 {
+		free = fmt.Sprintf("%d MiB", n.Free>>20)
 	}
 	if !n.Certificate.IsZero() {
 		certificate = n.Certificate.UTC().Format(time.DateOnly)

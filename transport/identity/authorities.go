@@ -30,7 +30,7 @@ type Authorities struct {
 // errAuthorities is wrapped by errors about certificates that are not the authorities of one cluster.
 var errAuthorities = errors.New("not the authorities of a cluster")
 
-// ParseAuthorities is the inverse of [Authorities.DER]. The error wraps errAuthorities.
+// ParseAuthorities is the inverse of [Authorities.DER].
 func ParseAuthorities(certificates [][]byte) (a Authorities, err error) {
 	if a, err = parseAuthorities(certificates); err != nil {
 		return Authorities{}, fmt.Errorf("%w: %w", errAuthorities, err)

@@ -65,7 +65,7 @@ func (r *Request) Complete(certificateDER []byte, authorities [][]byte) (*Identi
 }
 
 // CSRKey returns the public key (PKIX, DER) of a request after it has checked the signature, which proves that the
-// sender has the private key. Errors wrap errRequest.
+// sender has the private key.
 func CSRKey(csr []byte) ([]byte, error) {
 	request, err := parseRequest(csr)
 	if err != nil {

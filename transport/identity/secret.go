@@ -30,7 +30,7 @@ const (
 // errSecret is wrapped by errors about a text that is not a join secret. The message never contains the text.
 var errSecret = errors.New("not a join secret")
 
-// ParseSecret returns the secret in a text. It ignores surrounding white space. Errors wrap errSecret.
+// ParseSecret returns the secret in a text. It ignores surrounding white space.
 func ParseSecret(text string) (Secret, error) {
 	text = strings.TrimSpace(text)
 	different := map[byte]bool{}

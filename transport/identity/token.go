@@ -38,7 +38,7 @@ func (t Token) String() string {
 	return strings.Join(append([]string{tokenPrefix}, t.parts()...), "-")
 }
 
-// ParseToken parses a token. It ignores case and surrounding white space. Errors wrap errToken.
+// ParseToken parses a token. It ignores case and surrounding white space.
 func ParseToken(text string) (Token, error) {
 	parts := strings.Split(strings.ToLower(strings.TrimSpace(text)), "-")
 	fail := func(format string, args ...any) (Token, error) {

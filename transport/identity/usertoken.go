@@ -37,7 +37,7 @@ func (t UserToken) String() string {
 	return userTokenPrefix + strings.Join(append([]string{t.User}, t.parts()...), "_")
 }
 
-// ParseUserToken parses a token. It ignores surrounding white space. Errors wrap errUserToken.
+// ParseUserToken parses a token. It ignores surrounding white space.
 func ParseUserToken(text string) (UserToken, error) {
 	fail := func(format string, args ...any) (UserToken, error) {
 		return UserToken{}, fmt.Errorf("%w: "+format, append([]any{errUserToken}, args...)...)

@@ -129,7 +129,7 @@ func notNewer(what string, id raft.EntryID, term raft.Term) string {
 var errArguments = errors.New("malformed arguments")
 
 // CheckArguments returns an error if the arguments of a statement are not a packed row, or if there are fewer values
-// than names. The node that executes the SQL checks the number of arguments. Errors wrap errArguments.
+// than names. The node that executes the SQL checks the number of arguments.
 func CheckArguments(s *sqlpb.Statement) error {
 	count, err := CountValues(s.GetArgs())
 	if err != nil {

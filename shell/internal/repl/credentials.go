@@ -76,6 +76,10 @@ func (u User) run(ctx context.Context, s *Shell) error {
 		return s.printSecret(func() (string, error) { return c.AddUser(ctx, u.Name, u.UserOptions) })
 	case "token":
 		return s.printSecret(func() (string, error) { return c.NewCredential(ctx, u.Name, u.UserOptions) })
+	case "set":
+		if err := c.CheckNewRole(ctx, u.Name, u.Role); err != nil {
+			return err
+		}
 	case "revoke", "remove":
 		return s.copyable(ctx, "user", u.Args(u.Action, u.Name))
 	}

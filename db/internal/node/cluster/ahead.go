@@ -17,11 +17,8 @@ const usualLag = 100 * time.Millisecond
 // RefuseAhead returns an error if a client has seen an entry that the cluster does not have. Without a quorum that is
 // not known, and it returns nil.
 func (pr *Progress) RefuseAhead(ctx context.Context, seen raft.Index) *fault.Error {
-	if refused := pr.refuseAbandoned(seen); refused != nil {
+	if refused := pr.refuseAbandoned(seen); refused != nil || pr.hasReached(seen) {
 		return refused
-	}
-	if seen <= pr.replica.Applied() || seen <= pr.replica.Last().Index {
-		return nil
 	}
 	ctx, cancel := pr.cluster.Bounded(ctx)
 	defer cancel()
@@ -35,13 +32,18 @@ func (pr *Progress) RefuseAhead(ctx context.Context, seen raft.Index) *fault.Err
 			"client has seen may be lost: restart it", seen, end)}
 }
 
-// IsAbandoned reports whether the recovery of this node has given up the entry at an index.
+// hasReached reports whether the log or the state of this node reaches an index.
+func (pr *Progress) hasReached(index raft.Index) bool {
+	return index <= pr.replica.Applied() || index <= pr.replica.Last().Index
+}
+
+// IsAbandoned reports whether the entry at an index was lost in the recovery of this node.
 func (pr *Progress) IsAbandoned(index raft.Index) bool {
 	return pr.self.Gap.Kept.Index < index && index < pr.self.Gap.End
 }
 
-// refuseAbandoned returns an error if a client has seen an abandoned entry. The error's index is one of the new history,
-// so a client that goes on is told once.
+// refuseAbandoned returns an error if a client has seen an abandoned entry. The error contains the first index after the
+// recovery. A client continues with that one, so it gets the error only once.
 func (pr *Progress) refuseAbandoned(seen raft.Index) *fault.Error {
 	if !pr.IsAbandoned(seen) {
 		return nil
@@ -57,7 +59,7 @@ func (pr *Progress) waitSeen(ctx context.Context, seen raft.Index) *fault.Error 
 	if refused := pr.refuseAbandoned(seen); refused != nil {
 		return refused
 	}
-	if seen <= pr.replica.Applied() || seen <= pr.replica.Last().Index {
+	if pr.hasReached(seen) {
 		return pr.waitApplied(ctx, seen)
 	}
 	delay := usualLag
