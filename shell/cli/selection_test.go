@@ -175,7 +175,7 @@ func TestCredentialsOfOneRank(t *testing.T) {
 // Scripts override the flags of wrappers, also with the default of a switch.
 func TestOverriddenFlags(t *testing.T) {
 	for _, c := range []struct{ line, sent, says string }{
-		{"user set ann --role admin --role read", "user set ann role=read", "two values for --role"},
+		{"user set ann --role read --role admin", "user set ann role=admin", "two values for --role"},
 		{"token list --learner=false", "token list", ""},
 	} {
 		w := newWorld(strings.Fields(c.line)...)
