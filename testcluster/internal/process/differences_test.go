@@ -102,11 +102,11 @@ func TestEndlessWrite(t *testing.T) {
 		{"of rows", "i", "sql.max_rows"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			// The write does not become heavy before its limit, so every node executes it until then.
+			// The write does not become heavy before its limit, so every node executes it until then. Without
+			// free space for many times sql.light_bytes, it would end in the leader's trial, so that keeps its default.
 			nodes := trioWith(t, "--set", fmt.Sprint("sql.max_rows=", sized(250_000, 500_000)),
 				"--set", fmt.Sprint("sql.max_steps=", sized(10_000_000, 20_000_000)),
-				"--set", "sql.light_rows=1000000", "--set", "sql.light_steps=40000000",
-				"--set", "sql.light_bytes=1000000000")
+				"--set", "sql.light_rows=1000000", "--set", "sql.light_steps=40000000")
 			ctx := harness.Timeout(t, 4*harness.Patience)
 			nodes[0].Exec("create table t(a)")
 			followers := Except(nodes, LeaderOf(t, nodes...))
