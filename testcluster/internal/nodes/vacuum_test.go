@@ -43,7 +43,9 @@ func TestVacuum(t *testing.T) {
 			}
 			c.Eventually("checkpoint", func() bool { return databaseFileSize(c, dirs[node]) >= size/3 })
 		}
-		follower, writer := c.Client(int(c.Follower().DB().ID())), c.Client(int(c.Leader().DB().ID()))
+		follower := c.Client(int(c.Follower().DB().ID()))
+		// At the default level, each read of the writer would take a round trip, in which further entries of VACUUM pass.
+		writer := c.ClientWith(driver.Config{Level: driver.LevelSession}, int(c.Leader().DB().ID()))
 		queryOf(c, follower, "delete from large where a % 10")
 
 		// Only VACUUM lowers the number of pages. A write is between two of its entries if the number has begun to fall
