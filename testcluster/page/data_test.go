@@ -150,7 +150,9 @@ func TestLargeTable(t *testing.T) {
 	checkSeeks(b, name)
 
 	// The editor has only the first rows of a result, so the node sorts and exports it.
-	b.do(chromedp.Click(`#views [href="#sql"]`), chromedp.Click("#readonly"))
+	b.do(chromedp.Click(`#views [href="#sql"]`))
+	b.until(`document.body.dataset.view === "sql"`) // the switch moves into this view, and a click cannot follow it
+	b.do(chromedp.Click("#readonly"))
 	b.run("select id, " + column + " from " + table + " where id <= 60000 -- the first ones")
 	b.click("#results th button")
 	b.until(`document.querySelector("#results [aria-sort=ascending]")`)
