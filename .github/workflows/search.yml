@@ -29,6 +29,9 @@ jobs:
         with:
           go-version: stable # the gate has the oldest supported Go
           cache-dependency-path: "**/go.sum"
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - name: Allow user namespaces, for the tests of full disks
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - uses: mamba-org/setup-micromamba@v2 # .ci/install takes Kubernetes and goreleaser from conda-forge

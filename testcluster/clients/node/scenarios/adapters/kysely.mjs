@@ -1,7 +1,8 @@
 // @ts-check
 import assert from "node:assert/strict";
 import { LibsqlDialect } from "@libsql/kysely-libsql";
-import { Kysely, Migrator, sql } from "kysely";
+import { Kysely, sql } from "kysely";
+import { Migrator } from "kysely/migration";
 import { migration } from "../contract.mjs";
 
 /** @param {Kysely<any>} db @returns {import("../contract.mjs").Statements} */
@@ -18,7 +19,7 @@ async function run(db, ...texts) {
 /**
  * Kysely cannot change a column of SQLite, and its Migrator begins no transaction. A file needs the pragma. The cluster
  * refuses it, because it would end with its stream, and refuses a rebuild that is no transaction.
- * @param {number} version @param {boolean} isRemote @returns {import("kysely").Migration}
+ * @param {number} version @param {boolean} isRemote @returns {import("kysely/migration").Migration}
  */
 const rebuild = (version, isRemote) => ({
   async up(db) {
