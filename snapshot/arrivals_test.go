@@ -33,7 +33,7 @@ func receive(t testing.TB, a *Arrivals, m *Manifest) *Incoming {
 
 // describe returns the manifest of content.
 func describe(index raft.Index, content []byte) *Manifest {
-	m := Describe(raft.SnapshotMeta{Base: raft.Base{Applied: raft.EntryID{Term: 1, Index: index}, ConfigurationIndex: 1}}, content, 0)
+	m := Describe(raft.SnapshotMeta{Applied: raft.EntryID{Term: 1, Index: index}, ConfigurationIndex: 1}, content, 0)
 	return &m
 }
 

@@ -143,7 +143,7 @@ func TestWrongChunks(t *testing.T) {
 
 // TestWrongManifests proves that an inconsistent manifest creates no file, whatever its size is.
 func TestWrongManifests(t *testing.T) {
-	good := Manifest{SnapshotMeta: raft.SnapshotMeta{Base: base, Size: 10}, Chunks: make([]Hash, 1)}
+	good := Manifest{Base: base, Size: 10, Chunks: make([]Hash, 1)}
 	if err := good.Check(); err != nil {
 		t.Fatal(err)
 	}

@@ -85,7 +85,7 @@ func openOutbox(t *testing.T, g *gate, limits Limits) *outbox {
 }
 
 func numbered(i raft.Index, size int) raft.Append {
-	return raft.Append{Envelope: raft.Envelope{From: 1, To: 2, Term: 1}, Prev: raft.EntryID{Term: 1, Index: i},
+	return raft.Append{From: 1, To: 2, Term: 1, Prev: raft.EntryID{Term: 1, Index: i},
 		Entries: []raft.Entry{{ID: raft.EntryID{Term: 1, Index: i + 1}, Data: make([]byte, size)}}}
 }
 

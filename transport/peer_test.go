@@ -357,7 +357,7 @@ func TestEpochMismatch(t *testing.T) {
 		if a.Connected(2) || b.Connected(1) {
 			t.Error("they are connected")
 		}
-		b.Send(raft.Vote{Envelope: raft.Envelope{From: 2, To: 1, Term: 9}})
+		b.Send(raft.Vote{From: 2, To: 1, Term: 9})
 		a.close()
 		b.close()
 		if len(a.messages) > 0 {

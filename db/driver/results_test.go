@@ -70,7 +70,7 @@ func TestStreaming(t *testing.T) {
 			t.Fatal(err)
 		}
 		results.NextResult()
-		for i := int64(0); i < frames; i++ {
+		for i := range int64(frames) {
 			if !results.Next() || results.Row()[0] != i || !results.Next() || results.Row()[0] != -i {
 				t.Fatalf("row %d is %v: %v", i, results.Row(), results.Err())
 			}

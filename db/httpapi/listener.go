@@ -78,7 +78,7 @@ func (l *listener) acceptAll() {
 
 // begin closes a connection above the limits before the next one is accepted, so that a burst takes no descriptors.
 func (l *listener) begin(raw net.Conn) {
-	conn := &connection{countedConn: countedConn{Conn: raw}, header: headerMeter{places: &l.longHeaders}}
+	conn := &connection{Conn: raw, header: headerMeter{places: &l.longHeaders}}
 	if err := l.admit(conn); err != nil {
 		l.refused.note(err)
 		l.refuse(raw, err)

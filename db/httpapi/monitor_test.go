@@ -20,7 +20,7 @@ func TestMonitorReadsNoRow(t *testing.T) {
 	} {
 		s.expect("GET", path, bearer(monitor), http.StatusOK, part)
 	}
-	for _, path := range strings.Fields(`/v1/watch /v1/path?index=3 /v1/statements /v1/plans
+	for path := range strings.FieldsSeq(`/v1/watch /v1/path?index=3 /v1/statements /v1/plans
 		/v1/sessions /v1/users /debug/pprof/ /db/backup /db/backup?fmt=sql`) {
 		s.expect("GET", path, bearer(monitor), http.StatusForbidden, "role")
 	}

@@ -3,12 +3,10 @@ package httpapi
 import (
 	"context"
 	"errors"
-	"go/build"
 	"io"
 	"net"
 	"net/http"
 	"os"
-	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -43,11 +41,8 @@ func (p *pipes) Addr() net.Addr { return pipe{}.RemoteAddr() }
 // The connection of a client ends when the client stops in any part of a request, or does not read the response.
 func TestSlowClients(t *testing.T) {
 	const header = "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4\r\n\r\n"
-	// After an incomplete body, the server of Go 1.27 gives the client some time to read the response.
-	var linger time.Duration
-	if slices.Contains(build.Default.ReleaseTags, "go1.27") {
-		linger = 500 * time.Millisecond
-	}
+	// After an incomplete body, net/http gives the client some time to read the response.
+	const linger = 500 * time.Millisecond
 	for name, test := range map[string]struct {
 		sent  string
 		limit time.Duration

@@ -41,7 +41,7 @@ func TestSequences(t *testing.T) {
 			"insert into u values(1, 1)")
 		isReported := make(map[string]bool)
 		for path := range explore.All() {
-			s := &sequence{libsqlClient: libsqlClient{application: a.another()}, cluster: c}
+			s := &sequence{application: a.another(), cluster: c}
 			s.form = explore.Choose(path, slices.Sorted(maps.Keys(clientForms))...)
 			s.begin(explore.Choose(path, "none", "conflict", "idle", "gone", "foreign key", "or rollback", "savepoint"), a)
 			for i := range length {
@@ -101,7 +101,7 @@ func TestServerlessLearnsOfRollback(t *testing.T) {
 func runSequence(t *testing.T, form, fault string, statements func(*sequence)) {
 	atNodeAndProxy(t, whole.Options{Nodes: 1}, func(c *whole.Cluster, a *application) {
 		a.must("create table u(id integer primary key, parent)", "insert into u values(1, 1)")
-		s := &sequence{libsqlClient: libsqlClient{application: a.another()}, cluster: c, form: form}
+		s := &sequence{application: a.another(), cluster: c, form: form}
 		s.begin(fault, a)
 		statements(s)
 		if s.run(writeRow); s.violation != "" || len(s.stored) != 1 {

@@ -85,7 +85,7 @@ func (b *bench) elect() {
 		b.settle()
 		for _, m := range b.drain() {
 			if v, ok := m.(raft.Vote); ok && v.To == 2 {
-				ack := raft.VoteAck{Envelope: raft.Envelope{From: 2, To: 1, Term: v.Term}, Pre: v.Pre, Granted: true}
+				ack := raft.VoteAck{From: 2, To: 1, Term: v.Term, Pre: v.Pre, Granted: true}
 				if err := b.Step(ack); err != nil {
 					b.t.Fatal(err)
 				}
@@ -111,8 +111,8 @@ func TestPromisesWaitForTheDisk(t *testing.T) {
 	b := newBench(t, Limits{}, 1, 2, 3)
 	for _, candidate := range []raft.ID{2, 3} {
 		vote := raft.Vote{
-			Envelope: raft.Envelope{From: candidate, To: 1, Term: 5 + raft.Term(candidate)},
-			Last:     raft.EntryID{Term: 1, Index: 1}, Transfer: true,
+			From: candidate, To: 1, Term: 5 + raft.Term(candidate),
+			Last: raft.EntryID{Term: 1, Index: 1}, Transfer: true,
 		}
 		if err := b.Step(vote); err != nil {
 			t.Fatal(err)
@@ -325,7 +325,7 @@ func TestInboxIsDrainedBeforeTheTick(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := build(config, node, 0)
-	heartbeat := raft.Heartbeat{Envelope: raft.Envelope{From: 2, To: 1, Term: 1}}
+	heartbeat := raft.Heartbeat{From: 2, To: 1, Term: 1}
 	// The second heartbeat comes with the first tick at which the node could campaign. Timeouts are drawn from 15
 	// values: among 200 there are some of the shortest.
 	for range 200 {

@@ -2,6 +2,7 @@ package wal
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/rsqld/rsqld/raft"
@@ -25,8 +26,8 @@ func TestCache(t *testing.T) {
 		c.push(&e)
 		plain = append(plain, e)
 		bytes := 0
-		for i := len(plain) - 1; i >= 0; i-- {
-			if bytes += len(plain[i].Data) + cacheOverhead; bytes > c.limit && i < len(plain)-1 {
+		for i, p := range slices.Backward(plain) {
+			if bytes += len(p.Data) + cacheOverhead; bytes > c.limit && i < len(plain)-1 {
 				plain = plain[i+1:]
 				break
 			}

@@ -115,8 +115,7 @@ func (x *index) truncate(from raft.Index) {
 	x.last = x.before(from)
 	// Remove the refs that begin at from or later. If the last remaining one also contains later entries, the first
 	// index of the next ref ends its live part.
-	for i := len(x.segments) - 1; i >= 0; i-- {
-		s := x.segments[i]
+	for _, s := range slices.Backward(x.segments) {
 		n := sort.Search(len(s.refs), func(k int) bool { return s.refs[k].first >= from })
 		s.refs = slices.Clip(s.refs[:n])
 		if s.base.Index < from {

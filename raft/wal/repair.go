@@ -150,8 +150,8 @@ func (v *survey) keep(applied raft.EntryID) kept {
 			return k
 		}
 	}
-	for i := len(v.epochs) - 1; i >= 0; i-- {
-		if e := v.epochs[i]; e.holds(applied) {
+	for _, e := range slices.Backward(v.epochs) {
+		if e.holds(applied) {
 			k.parts, k.last = []part{{e, applied.Index + 1, e.last.Index}}, e.last
 			break
 		}

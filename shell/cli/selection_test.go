@@ -134,7 +134,7 @@ func TestAmbiguousCommands(t *testing.T) {
 		t.Run(c.line, func(t *testing.T) {
 			w := newWorld(strings.Fields(c.line)...)
 			clear(w.variables)
-			for _, variable := range strings.Fields(c.variables) {
+			for variable := range strings.FieldsSeq(c.variables) {
 				name, value, _ := strings.Cut(variable, "=")
 				w.variables["RSQLD_"+name] = value
 			}

@@ -249,7 +249,7 @@ func TestJSONLog(t *testing.T) {
 		if code := w.run(); code != c.code || w.out.String() != "" || !strings.Contains(w.err.String(), c.says) {
 			t.Errorf("%q exits with %d and prints %q and %q", c.args, code, w.out.String(), w.err.String())
 		}
-		for _, line := range strings.Split(strings.TrimSpace(w.err.String()), "\n") {
+		for line := range strings.SplitSeq(strings.TrimSpace(w.err.String()), "\n") {
 			if !json.Valid([]byte(line)) {
 				t.Errorf("%q prints %q", c.args, line)
 			}

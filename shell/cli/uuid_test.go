@@ -5,8 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/archive"

@@ -102,12 +102,10 @@ func execute(ctx context.Context, session *sql.Conn, statement string) (o outcom
 
 // failure returns the outcome of a statement that failed.
 func failure(err error) outcome {
-	var ours *driver.Error
-	if errors.As(err, &ours) {
+	if ours, ok := errors.AsType[*driver.Error](err); ok {
 		return outcome{err: ours.Message, code: ours.ExtendedCode}
 	}
-	var plain *sqlite.Error
-	if errors.As(err, &plain) {
+	if plain, ok := errors.AsType[*sqlite.Error](err); ok {
 		// The driver writes "MEANING OF THE CODE: MESSAGE (CODE)", without the message if it is the same.
 		text := strings.TrimSuffix(plain.Error(), fmt.Sprintf(" (%d)", plain.Code()))
 		if _, message, both := strings.Cut(text, ": "); both {

@@ -137,14 +137,14 @@ func badMessages() map[string]struct {
 	}
 	return map[string]bad{
 		"nil":                   {nil, "nil"},
-		"from nobody":           {raft.Removed{Envelope: raft.Envelope{To: 2}}, "ids begin at 1"},
-		"to nobody":             {raft.Removed{Envelope: raft.Envelope{From: 1}}, "ids begin at 1"},
-		"to itself":             {raft.Removed{Envelope: raft.Envelope{From: 2, To: 2}}, "sends to itself"},
-		"append in term 0":      {raft.Append{Envelope: raft.Envelope{From: 1, To: 2}}, "term is zero"},
-		"heartbeat in term 0":   {raft.Heartbeat{Envelope: raft.Envelope{From: 1, To: 2}}, "term is zero"},
-		"vote in term 0":        {raft.Vote{Envelope: raft.Envelope{From: 1, To: 2}}, "term is zero"},
-		"ack in term 0":         {raft.AppendAck{Envelope: raft.Envelope{From: 1, To: 2}}, "term is zero"},
-		"timeout now in term 0": {raft.TimeoutNow{Envelope: raft.Envelope{From: 1, To: 2}}, "term is zero"},
+		"from nobody":           {raft.Removed{To: 2}, "ids begin at 1"},
+		"to nobody":             {raft.Removed{From: 1}, "ids begin at 1"},
+		"to itself":             {raft.Removed{From: 2, To: 2}, "sends to itself"},
+		"append in term 0":      {raft.Append{From: 1, To: 2}, "term is zero"},
+		"heartbeat in term 0":   {raft.Heartbeat{From: 1, To: 2}, "term is zero"},
+		"vote in term 0":        {raft.Vote{From: 1, To: 2}, "term is zero"},
+		"ack in term 0":         {raft.AppendAck{From: 1, To: 2}, "term is zero"},
+		"timeout now in term 0": {raft.TimeoutNow{From: 1, To: 2}, "term is zero"},
 		"half an id":            {raft.Append{Envelope: e, Prev: at(1, 0)}, "prev is 1/0"},
 		"other half":            {raft.Vote{Envelope: e, Last: at(0, 1)}, "last is 0/1"},
 		"prev of the future":    {raft.Append{Envelope: e, Prev: at(6, 1)}, "the term of the message is only"},
@@ -199,7 +199,7 @@ func TestPeerRefuses(t *testing.T) {
 			t.Errorf("%s: decoding: %v, want %q", name, err, bad.want)
 		}
 	}
-	gap := raft.Append{Envelope: raft.Envelope{From: 1, To: 2, Term: 5}, Entries: []raft.Entry{{ID: raft.EntryID{Term: 1, Index: 2}}}}
+	gap := raft.Append{From: 1, To: 2, Term: 5, Entries: []raft.Entry{{ID: raft.EntryID{Term: 1, Index: 2}}}}
 	if _, err := EncodePeer(nil, [16]byte{1}, 1, 0, gap); !errors.Is(err, ErrPeerMessage) {
 		t.Errorf("a gap before the first entry: %v", err)
 	}
@@ -252,7 +252,7 @@ func TestPeerRefusesFrames(t *testing.T) {
 
 // TestPeerLargestEntry proves that an entry of the maximum size fits into a frame, and that a larger one is refused.
 func TestPeerLargestEntry(t *testing.T) {
-	m := raft.Append{Envelope: raft.Envelope{From: 1, To: 2, Term: 1},
+	m := raft.Append{From: 1, To: 2, Term: 1,
 		Entries: []raft.Entry{{ID: raft.EntryID{Term: 1, Index: 1}, Data: make([]byte, maxEntry)}}}
 	encoded, err := EncodePeer(nil, [16]byte{1}, 1, 0, m)
 	if err != nil {
@@ -302,7 +302,7 @@ func FuzzDecodePeer(f *testing.F) {
 }
 
 func benchmarkAppend(entries int) raft.Append {
-	m := raft.Append{Envelope: raft.Envelope{From: 1, To: 2, Term: 7}, Prev: raft.EntryID{Term: 7, Index: 1 << 20}, Commit: 1 << 20}
+	m := raft.Append{From: 1, To: 2, Term: 7, Prev: raft.EntryID{Term: 7, Index: 1 << 20}, Commit: 1 << 20}
 	for i := range entries {
 		m.Entries = append(m.Entries, raft.Entry{ID: raft.EntryID{Term: 7, Index: m.Prev.Index + raft.Index(i) + 1}, Data: make([]byte, 200)})
 	}

@@ -213,7 +213,7 @@ func TestVersions(t *testing.T) {
 func TestEncodingIsDeterministic(t *testing.T) {
 	c := &commandpb.Command{Version: 1, Body: &commandpb.Command_Bootstrap{Bootstrap: &commandpb.Bootstrap{
 		Cluster: make([]byte, 16), Member: member(), Settings: map[string]string{}, Authority: authority(1), Execution: execution()}}}
-	for _, name := range strings.Split("abcdefghijklmnop", "") {
+	for name := range strings.SplitSeq("abcdefghijklmnop", "") {
 		c.GetBootstrap().Settings[name] = name
 	}
 	first, err := command.Encode(c)

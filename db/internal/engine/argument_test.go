@@ -136,8 +136,7 @@ func TestArguments(t *testing.T) {
 		l.must(e, "delete from t")
 		l.statement(test.sql, test.args...)
 		r := l.apply(e)[0]
-		var wrong *model.ArgumentError
-		if errors.As(r.Err, &wrong) {
+		if _, ok := errors.AsType[*model.ArgumentError](r.Err); ok {
 			if !strings.Contains(r.Err.Error(), test.want) || r.Code != sqlite.CodeRange {
 				t.Errorf("%q: got %v (code %d), want %q", test.sql, r.Err, r.Code, test.want)
 			}

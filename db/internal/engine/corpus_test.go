@@ -99,7 +99,7 @@ func parseCorpus(t testing.TB, path string) corpus {
 // parseArguments parses arguments that are written as SQL literals, each optionally after a name: ":a 1".
 func parseArguments(t testing.TB, text string) (args []argument) {
 	t.Helper()
-	for _, one := range strings.Split(text, ", ") {
+	for one := range strings.SplitSeq(text, ", ") {
 		var arg argument
 		if name, value, named := strings.Cut(one, " "); named && name[0] == ':' {
 			arg.name, one = name[1:], value

@@ -71,11 +71,10 @@ func TestPolicyRefusals(t *testing.T) {
 		_, errClassify := e.Classify(t.Context(), test.sql)
 		_, errQuery := e.Query(t.Context(), model.SessionValues{}, test.sql, nil, new(rows))
 		for way, err := range map[string]error{"apply": r.Err, "classify": errClassify, "query": errQuery} {
-			var policy *model.PolicyError
 			if way == "query" && errors.Is(err, model.ErrNotRead) {
 				continue // refused all the same
 			}
-			if !errors.As(err, &policy) {
+			if _, ok := errors.AsType[*model.PolicyError](err); !ok {
 				t.Errorf("%s of %q: got %v, want a *PolicyError", way, test.sql, err)
 			} else if !strings.Contains(err.Error(), test.says) {
 				t.Errorf("%s of %q:\n got %v\nwant %s", way, test.sql, err, test.says)

@@ -251,7 +251,7 @@ func TestEqualOddRestore(t *testing.T) {
 	l.bootstrap(map[string]string{model.SettingMaxValue: fmt.Sprint(model.LeastValue)})
 	l.restore(prepare(t, foreign(t, nil, oddRows...)))
 	for range 2 {
-		for _, sql := range strings.Split(oddWrites, ";") {
+		for sql := range strings.SplitSeq(oddWrites, ";") {
 			l.script(sql)
 		}
 	}

@@ -78,12 +78,12 @@ func TestForeignKeysInScript(t *testing.T) {
 	}{
 		{"select 1", nil, false},
 		{"pragma foreign_keys=off; " + rebuild + "; pragma foreign_keys=on", &model.SessionValues{ForeignKeys: true,
-			Counters: sqlite.Counters{LastInsertRowID: 1, Changes: 1, TotalChanges: 1},
+			LastInsertRowID: 1, Changes: 1, TotalChanges: 1,
 			Switches: sqlite.SuspendedKeys}, false},
 		{"pragma foreign_keys=off; insert into c values(99); select * from c", &model.SessionValues{
-			Switches: sqlite.SuspendedKeys, Counters: sqlite.Counters{LastInsertRowID: 3, Changes: 1, TotalChanges: 1}}, false},
+			Switches: sqlite.SuspendedKeys, LastInsertRowID: 3, Changes: 1, TotalChanges: 1}, false},
 		{"pragma foreign_keys=off; delete from p; insert into absent values(1)", &model.SessionValues{
-			Switches: sqlite.SuspendedKeys, Counters: sqlite.Counters{Changes: 1, TotalChanges: 1}}, true},
+			Switches: sqlite.SuspendedKeys, Changes: 1, TotalChanges: 1}, true},
 		{"insert into absent values(1); pragma foreign_keys=off", nil, true},
 	} {
 		for range 2 {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
-	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/raft"
 )
 
@@ -231,7 +230,7 @@ create view v0(a, b) as select a, b from ta;
 // session are the values of some session, nil for a new one.
 func (w *workload) session() *model.SessionValues {
 	if n := w.IntN(4); n > 0 {
-		return &model.SessionValues{ForeignKeys: n > 1, Counters: sqlite.Counters{LastInsertRowID: int64(n) - 2, Changes: int64(n), TotalChanges: 100 * int64(n)}}
+		return &model.SessionValues{ForeignKeys: n > 1, LastInsertRowID: int64(n) - 2, Changes: int64(n), TotalChanges: 100 * int64(n)}
 	}
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 	"unicode"
 )
 
-// For all characters, every Go gives the results that the standard library has with Unicode 15.
+// For all characters, every Go gives the results of the standard library of Go 1.26, which has Unicode 15.
 func TestTextsOfUnicode15(t *testing.T) {
 	var b strings.Builder
 	for c := range unicode.MaxRune {
@@ -17,9 +17,6 @@ func TestTextsOfUnicode15(t *testing.T) {
 	}
 	all := b.String() + "\xff"
 	got := ToUpper(all) + ToLower(all) + EscapeUnassigned(strconv.Quote(all))
-	if unicode.Version == Unicode15.Version() && got != strings.ToUpper(all)+strings.ToLower(all)+strconv.Quote(all) {
-		t.Error("the results differ from those of the standard library")
-	}
 	if sum := fmt.Sprintf("%.8x", sha256.Sum256([]byte(got))); sum != "04f7d4a67ea0fbca" {
 		t.Errorf("the results have the hash %s", sum)
 	}

@@ -68,8 +68,7 @@ func (c *plainCluster) Execute(_ context.Context, request driver.Request) (Resul
 		}
 	}
 	rows, err := c.run(request)
-	var failed *sqlite.Error
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*sqlite.Error](err); ok {
 		err = &driver.Error{Class: driver.ClassSQL, Code: failed.Code, ExtendedCode: failed.Extended,
 			Message: failed.Message, Offset: failed.Offset}
 	}

@@ -84,8 +84,7 @@ func play(t *testing.T, fake *fakeClient, d *datadriven.TestData, input string) 
 	if closed := shell.Close(); closed != nil {
 		fmt.Fprintln(out, closed)
 	}
-	var exit *Exit
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*Exit](err); ok {
 		fmt.Fprintln(out, exit)
 	} else if err != nil {
 		t.Fatalf("%s: %v is no exit", d.Pos, err)

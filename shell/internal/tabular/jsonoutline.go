@@ -99,7 +99,7 @@ func (j *jsonReader) outlineArray(path []string) (o outline, err error) {
 		return err
 	})
 	if o.kind == '{' || o.kind == '[' {
-		o.tables = []table{{jsonLayout: jsonLayout{selected: true, path: path}}}
+		o.tables = []table{{selected: true, path: path}}
 	} else if !nested && o.kind != 0 {
 		o.list, o.onlyList = jsonLayout{selected: true, path: path}, true
 	}

@@ -39,7 +39,7 @@ func (v *interleaving) isConcurrent(t transaction) bool {
 
 // generateInterleaving returns the interleaving of a seed.
 func generateInterleaving(seed uint64) interleaving {
-	g := generator{expander: expander{Rand: rand.New(rand.NewPCG(seed, 1)), rules: maps.Clone(grammar)}}
+	g := generator{Rand: rand.New(rand.NewPCG(seed, 1)), rules: maps.Clone(grammar)}
 	g.options = options{features: features(seed % 4), database: databaseOf(seed), node: 1}
 	g.addRules()
 	// All other inserts name their IDs, and no statement ends its transaction because of a virtual table.

@@ -60,7 +60,7 @@ type generator struct {
 func generate(seed uint64) script {
 	random, shared := rand.New(rand.NewPCG(seed, 0)), rand.New(rand.NewPCG(roundOf(seed), 2))
 	routes := []route{viaDriver, viaLibSQL, viaDriver, viaRequest, viaDriver, viaLibSQL, viaExecute}
-	g := generator{expander: expander{Rand: random, rules: maps.Clone(grammar)}}
+	g := generator{Rand: random, rules: maps.Clone(grammar)}
 	g.options = options{
 		features: features(seed % 4), route: routes[seed%7], database: databaseOf(seed), node: int(seed%nodes) + 1,
 		light: pick(shared, "", "", "", "", "sql.light_rows=2", "sql.light_bytes=1000000"),

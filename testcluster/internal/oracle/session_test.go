@@ -100,7 +100,7 @@ func (r *sessionRun) compare(ctx context.Context, db *database, node int) (err e
 // reduce removes the statements that a difference does not need. It leaves migrations whole, which need all of theirs.
 func (r sessionRun) reduce(ctx context.Context, db *database, node int, cause error) (sessionRun, error) {
 	for i := len(r.script) - 1; i >= 0 && !r.client.forgets; i-- {
-		for j := len(r.script[i]) - 1; j >= 0; j-- {
+		for j := range slices.Backward(r.script[i]) {
 			shorter := sessionRun{client: r.client, script: slices.Clone(r.script)}
 			if shorter.script[i] = slices.Delete(slices.Clone(r.script[i]), j, j+1); len(shorter.script[i]) == 0 {
 				shorter.script = slices.Delete(shorter.script, i, i+1)

@@ -112,7 +112,7 @@ func (w *sessionWriter) add(statements ...string) {
 // spell changes the spaces and the letter case of a statement. The model needs total_changes() as it is.
 func (w *sessionWriter) spell(plain string) string {
 	var b strings.Builder
-	for _, word := range strings.Fields(plain) {
+	for word := range strings.FieldsSeq(plain) {
 		b.WriteString(w.oneOf(" ", " ", " ", " ", "\n", "\r\n", "\t", "/* ; commit; */", " -- rollback to a;\n"))
 		if w.IntN(2) == 0 && word != "total_changes()" {
 			word = strings.ToUpper(word)

@@ -109,8 +109,7 @@ func (a *appenders) outcome(err error) history.Outcome {
 		return history.Committed
 	}
 	class := "other"
-	var failed *driver.Error
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*driver.Error](err); ok {
 		if class = string(failed.Class); errors.Is(err, driver.ErrConflict) {
 			class = "conflict"
 		}

@@ -27,7 +27,7 @@ func newCheckout(t *testing.T, files map[string]string) checkout {
 	t.Parallel()
 	c := checkout{t, filepath.Join(t.TempDir(), "a checkout"), filepath.Join(t.TempDir(), "some files")}
 	c.must(os.Mkdir(c.temporary, 0o777))
-	c.write("go.mod", "module example.com/m\n\ngo 1.26\n")
+	c.write("go.mod", "module example.com/m\n\ngo 1.27\n")
 	for name, content := range files {
 		c.write(name, content)
 	}

@@ -19,8 +19,8 @@ func TestFormat(t *testing.T) {
 }
 
 func TestTidy(t *testing.T) {
-	const tidied = "module nested\n\ngo 1.26\n"
-	c := newCheckout(t, map[string]string{"nested/go.mod": "module   nested\ngo 1.26"})
+	const tidied = "module nested\n\ngo 1.27\n"
+	c := newCheckout(t, map[string]string{"nested/go.mod": "module   nested\ngo 1.27"})
 	c.expect(c.runner(nil, "tidy"), "")
 	c.equal(c.read("nested/go.mod"), tidied)
 }

@@ -64,8 +64,7 @@ func (n *node) start() {
 // open opens the log, and repairs it if it is damaged.
 func (n *node) open() (*wal.WAL, wal.Recovered, error) {
 	log, recovered, err := wal.Open(n.options())
-	var corruption *wal.CorruptionError
-	if !errors.As(err, &corruption) {
+	if _, ok := errors.AsType[*wal.CorruptionError](err); !ok {
 		if before := n.repairing; err == nil && before != nil {
 			n.repairing = nil
 			if recovered.Log.Base == before.Base {

@@ -21,7 +21,7 @@
 //     do backups, dumps, archives, restore keys, logins, journals of migrations, and a directory with an outage.
 //   - TestStopAll, TestHeldBelowServedVersion: a killed cluster starts with the new program, and writes under no old rule.
 //   - TestCommandAtOldNode: the new command changes no more rights than it names at a node that ignores its options.
-//   - TestToolchains: programs of two versions of Go share clusters, data directories and archives.
+//   - TestToolchains: the checkout continues the clusters, data directories and archives of programs of an older Go.
 //   - TestStoppedByIndex: a cluster that a wrong index has stopped runs again.
 //
 // These start no node:

@@ -21,49 +21,47 @@ const insertMatches = `INSERT INTO matches VALUES (concat(
 
 const inUnicode15, inUnicode17 = "00000", "11111"
 
-// TestToolchains proves that results do not depend on the Go that has built the checkout. Release 0.4.0 took Unicode
-// from its Go, so its clusters must keep that edition.
+// TestToolchains proves that the checkout continues the results of a release, whichever Go has built that. Release 0.4.0
+// took Unicode from its Go, so its clusters must keep that edition.
 func TestToolchains(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short omits the builds with another toolchain")
 	}
 	t.Parallel()
+	checkout := filepath.Join(t.TempDir(), "checkout")
+	check(t, release.Build(root, ".", checkout))
+	t.Run(fmt.Sprint(release.Newest(), " with ", release.Unicode15), func(t *testing.T) {
+		t.Parallel()
+		c := startMatching(t, builtWith(t, release.Newest(), release.Unicode15), inUnicode15)
+		c.checkStores(t, checkout)
+		c.roll(t, checkout)
+		c.checkJoin(t, checkout)
+	})
 	last := release.All[slices.IndexFunc(release.All, func(r release.Release) bool { return r.Version == "0.4.0" })]
-	var builds []string
-	for _, toolchain := range []release.Toolchain{release.Unicode15, release.Unicode17} {
-		program := filepath.Join(t.TempDir(), toolchain.String())
-		check(t, toolchain.Build(root, ".", program))
-		info, err := buildinfo.ReadFile(program)
-		check(t, err)
-		sameLines(t, "version of Go", info.GoVersion, toolchain.String())
-		builds = append(builds, program)
-	}
-	for i, founder := range builds {
-		t.Run("founded with "+filepath.Base(founder), func(t *testing.T) {
-			t.Parallel()
-			c, other := startMatching(t, founder, inUnicode15), builds[1-i]
-			c.checkStores(t, other)
-			c.roll(t, founder, other, other)
-			c.checkJoin(t, other)
-		})
-	}
 	editions := map[release.Toolchain]string{release.Unicode15: inUnicode15, release.Unicode17: inUnicode17}
 	for toolchain, want := range editions {
 		t.Run(fmt.Sprint(last, " with ", toolchain), func(t *testing.T) {
 			t.Parallel()
-			old, err := last.ProgramWith(toolchain)
-			check(t, err)
-			c := startMatching(t, old, want)
-			c.checkStores(t, builds...)
+			c := startMatching(t, builtWith(t, last, toolchain), want)
+			c.checkStores(t, checkout)
 			c.kill(t) // this release is upgraded with a stop
-			c.start(t, builds[1])
-			c.roll(t, builds[0], builds[1], builds[0])
-			for _, program := range builds {
-				c.checkJoin(t, program)
-				c.check(t, c.nodes[0].archive.restore(t, program))
-			}
+			c.start(t, checkout)
+			c.roll(t, checkout)
+			c.checkJoin(t, checkout)
+			c.check(t, c.nodes[0].archive.restore(t, checkout))
 		})
 	}
+}
+
+// builtWith returns the program of a release, and checks that the toolchain has built it.
+func builtWith(t *testing.T, r release.Release, toolchain release.Toolchain) string {
+	t.Helper()
+	program, err := r.ProgramWith(toolchain)
+	check(t, err)
+	info, err := buildinfo.ReadFile(program)
+	check(t, err)
+	sameLines(t, "version of Go", info.GoVersion, toolchain.String())
+	return program
 }
 
 // matching is a cluster with an archive, whose writes are insertMatches.
@@ -103,23 +101,21 @@ func (c *matching) check(t *testing.T, n *node) {
 	sameLines(t, "matches of "+n.Program, got, fmt.Sprintf("digits,n\n%s,%d\n", c.want, c.writes))
 }
 
-// checkStores lets each program restore the archive, and continue the data directories after all nodes were killed.
+// checkStores lets a program restore the archive, and continue the data directories after all nodes were killed.
 // The cluster then returns to its former programs and state.
-func (c *matching) checkStores(t *testing.T, builds ...string) {
+func (c *matching) checkStores(t *testing.T, rsqld string) {
 	first := c.nodes[0]
 	first.awaitArchive(t)
 	former, writes, saved := first.Program, c.writes, filepath.Join(t.TempDir(), "saved")
 	c.kill(t)
 	copyDir(t, first.Beside("."), saved)
-	for _, program := range builds {
-		c.check(t, first.archive.restore(t, program))
-		c.start(t, program)
-		c.awaitUpgrade(t)
-		c.write(t)
-		c.kill(t)
-		copyDir(t, saved, first.Beside("."))
-		c.writes = writes
-	}
+	c.check(t, first.archive.restore(t, rsqld))
+	c.start(t, rsqld)
+	c.awaitUpgrade(t)
+	c.write(t)
+	c.kill(t)
+	copyDir(t, saved, first.Beside("."))
+	c.writes = writes
 	c.start(t, former)
 }
 
@@ -145,11 +141,11 @@ func (c *matching) awaitUpgrade(t *testing.T) {
 	}
 }
 
-// roll gives the nodes their programs one by one. The cluster writes while each of them follows, and while it leads.
-func (c *matching) roll(t *testing.T, builds ...string) {
+// roll gives the nodes a program one by one. The cluster writes while each of them follows, and while it leads.
+func (c *matching) roll(t *testing.T, rsqld string) {
 	for i, n := range slices.Backward(c.nodes) {
 		n.Stop(t)
-		n.Program = builds[i]
+		n.Program = rsqld
 		n.start(t)
 		if i == 0 {
 			c.awaitUpgrade(t)

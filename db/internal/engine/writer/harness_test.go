@@ -99,7 +99,7 @@ func (f *fixture) applyEntry(entry model.Entry) raft.Result {
 
 func (f *fixture) apply(c *commandpb.Command) *model.Result {
 	f.t.Helper()
-	return f.applyEntry(model.Entry{Entry: raft.Entry{Kind: raft.EntryCommand}, Command: c}).(*model.Result)
+	return f.applyEntry(model.Entry{Kind: raft.EntryCommand, Command: c}).(*model.Result)
 }
 
 // request returns a script with a large budget as the first write of a new session.

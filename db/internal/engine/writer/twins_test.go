@@ -183,7 +183,7 @@ func (x *twins) applyAmongOthers(c *commandpb.Command) *model.Result {
 	for i, c := range []*commandpb.Command{x.request(neighbour), c, x.request(neighbour)} {
 		c.Seq = 0 // they have one session, and must not be taken for retries
 		id := raft.EntryID{Term: 1, Index: x.State.Base.Applied.Index + raft.Index(i+1)}
-		entries = append(entries, model.Entry{Entry: raft.Entry{ID: id, Kind: raft.EntryCommand}, Command: c})
+		entries = append(entries, model.Entry{ID: id, Kind: raft.EntryCommand, Command: c})
 	}
 	x.executions = 0
 	var results []raft.Result

@@ -88,7 +88,7 @@ func TestVerbsOfLearners(t *testing.T) {
 	itself := rights{role: read, userRole: admin, relayed: true, own: true}
 	client, removed := itself, itself
 	client.own, removed.role = false, 0
-	for _, name := range strings.Fields("admit announce snapshot copy extent rehearsal rehearsal_end") {
+	for name := range strings.FieldsSeq("admit announce snapshot copy extent rehearsal rehearsal_end") {
 		if a, b := classOf(itself, name), classOf(client, name); a != 0 || b != denied {
 			t.Errorf("%s: got %v for the learner and %v for its client", name, a, b)
 		}

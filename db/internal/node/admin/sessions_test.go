@@ -10,20 +10,19 @@ import (
 
 // Node 1 leads. It knows who has the write lock and who waits for it, but not where their clients are.
 func TestMergeSessions(t *testing.T) {
-	type summary = session.Summary
 	parts := []session.Activity{
-		{Summary: summary{ID: "a", Node: 1, Gate: "holds"}, Relayed: true, Progress: "5 rows"},
-		{Summary: summary{ID: "a", Node: 2, Statement: "delete from t"}, Database: "shop"},
-		{Summary: summary{ID: "b", Node: 1}, Relayed: true, WaitsFor: "write lock", BlockedBy: "a"},
-		{Summary: summary{ID: "b", Node: 3}, Database: "shop", WaitsFor: "leader"},
-		{Summary: summary{ID: "c", Node: 1}, Relayed: true},                // of a member itself
-		{Summary: summary{ID: "d", Node: 1, Gate: "holds"}, Relayed: true}, // whose node has not answered
+		{ID: "a", Node: 1, Gate: "holds", Relayed: true, Progress: "5 rows"},
+		{ID: "a", Node: 2, Statement: "delete from t", Database: "shop"},
+		{ID: "b", Node: 1, Relayed: true, WaitsFor: "write lock", BlockedBy: "a"},
+		{ID: "b", Node: 3, Database: "shop", WaitsFor: "leader"},
+		{ID: "c", Node: 1, Relayed: true},                // of a member itself
+		{ID: "d", Node: 1, Gate: "holds", Relayed: true}, // whose node has not answered
 	}
 	want := []listedSession{
-		{Summary: summary{ID: "a", Node: 2, Statement: "delete from t", Gate: "holds"}, Database: "shop", Progress: "5 rows"},
-		{Summary: summary{ID: "b", Node: 3}, Database: "shop",
+		{ID: "a", Node: 2, Statement: "delete from t", Gate: "holds", Database: "shop", Progress: "5 rows"},
+		{ID: "b", Node: 3, Database: "shop",
 			WaitsFor: "write lock", BlockedBy: "a", BlockerStatement: "delete from t"},
-		{Summary: summary{ID: "d", Node: 1, Gate: "holds"}, Database: "default"},
+		{ID: "d", Node: 1, Gate: "holds", Database: "default"},
 	}
 	for range 2 { // the members answer in any order
 		got := mergeSessions(parts)

@@ -60,7 +60,7 @@ func TestDisputedRowsStay(t *testing.T) {
 	history := OpenHistory(n.dir, n.log, time.Now)
 	space := func() (free, size int64, _ error) { return bytes + disk.DeleteBytes - 1, 4 * bytes, nil }
 	hl := New(Config{
-		Databases: n.databases, Keeper: &Keeper{KeeperConfig: KeeperConfig{History: history}},
+		Databases: n.databases, Keeper: &Keeper{History: history},
 		Volume: disk.NewVolume(disk.VolumeConfig{Dir: n.dir, DiskSpace: space}),
 	})
 	if fit := hl.fitOf(bytes); fit != fitsInstead {

@@ -27,7 +27,7 @@ func TestReplacedFilesYield(t *testing.T) {
 		"never outvoted": {Incident{Kind: Disputed, Repaired: 10}, confirmed, size, false},
 	} {
 		dir, log := &datadir.Dir{Path: t.TempDir()}, slog.New(slog.DiscardHandler)
-		k := &Keeper{KeeperConfig: KeeperConfig{Dir: dir, Log: log, History: OpenHistory(dir, log, time.Now)}}
+		k := &Keeper{Dir: dir, Log: log, History: OpenHistory(dir, log, time.Now)}
 		c.incident.Kept = "old.sqlite"
 		k.History.change(func(r *records) { r.Incidents, r.Origins[0] = []Incident{c.incident}, c.origin })
 		if err := os.WriteFile(dir.File("old.sqlite"), make([]byte, size), 0o600); err != nil {

@@ -11,7 +11,7 @@ import (
 
 // among returns those of the columns a to d that a set contains.
 func among(c columns) (names string) {
-	for _, name := range strings.Split("abcd", "") {
+	for name := range strings.SplitSeq("abcd", "") {
 		if c.has(hashName(sqltext.First(name))) {
 			names += name
 		}

@@ -92,5 +92,5 @@ func (v *View) node(id raft.ID) control.SurveyedNode {
 	if i := slices.IndexFunc(v.Nodes, func(n control.SurveyedNode) bool { return n.ID == uint64(id) }); i >= 0 {
 		return v.Nodes[i]
 	}
-	return control.SurveyedNode{Name: fmt.Sprint("node ", id), Condition: control.Condition{Role: control.Unreachable}}
+	return control.SurveyedNode{Name: fmt.Sprint("node ", id), Role: control.Unreachable}
 }

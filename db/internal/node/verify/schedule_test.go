@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/db/datadir"
-	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/heal"
 	"github.com/rsqld/rsqld/raft"
 )
@@ -26,7 +25,7 @@ func TestCompare(t *testing.T) {
 	} {
 		var members []memberHash
 		for i, letter := range hashes {
-			m := memberHash{Member: cluster.Member{ID: raft.ID(i + 1), Name: fmt.Sprint("n", i+1)}}
+			m := memberHash{ID: raft.ID(i + 1), Name: fmt.Sprint("n", i+1)}
 			if letter != '-' {
 				m.Hash = string(letter)
 			}

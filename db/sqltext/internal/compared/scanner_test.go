@@ -109,8 +109,7 @@ func sameTokens(t testing.TB, conn *sqlite.Conn, text string) {
 			stmt.Release()
 		}
 		got := "nothing"
-		var refused *sqlite.Error
-		if errors.As(err, &refused) {
+		if refused, ok := errors.AsType[*sqlite.Error](err); ok {
 			got = fmt.Sprintf("%s at %d", refused.Message, refused.Offset+from-len(complete))
 		}
 		want := "nothing"
