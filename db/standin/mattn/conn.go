@@ -2,6 +2,7 @@ package sqlite3
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/rsqld/rsqld/db/standin"
 )
@@ -12,7 +13,8 @@ type conn = standin.Conn
 // results makes all later statements of the connection fail.
 type SQLiteConn struct {
 	*conn
-	file string
+	file     string
+	readOnly bool
 }
 
 // GetFilename returns the path that the program has opened, at which there is no file. It is empty for other schemas than main.
@@ -21,6 +23,14 @@ func (c *SQLiteConn) GetFilename(schema string) string {
 		return ""
 	}
 	return c.file
+}
+
+// Readonly reports whether the name has opened the database only for reading.
+func (c *SQLiteConn) Readonly(schema string) (bool, error) {
+	if schema != "" && !strings.EqualFold(schema, "main") {
+		return false, fmt.Errorf("unknown database %q", schema)
+	}
+	return c.readOnly, nil
 }
 
 // RegisterFunc succeeds. A statement that uses the function fails.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"database/sql/driver"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -50,7 +51,14 @@ func (dialect) Bind(parameters []string, args []driver.NamedValue, earlier int) 
 	return values, nil
 }
 
-func (dialect) Stored(t time.Time) any { return t.Format(SQLiteTimestampFormats[0]) }
+// Stored rounds the offset of the zone up to whole minutes if the layout would drop its seconds, which changes the instant.
+func (dialect) Stored(t time.Time) any {
+	layout := SQLiteTimestampFormats[0]
+	if zone, offset := t.Zone(); offset%60 != 0 && since(56) && strings.HasSuffix(layout, "07:00") {
+		t = t.In(time.FixedZone(zone, 60*int(math.Ceil(float64(offset)/60))))
+	}
+	return t.Format(layout)
+}
 
 func (d dialect) Converter(declared string) func(any) any {
 	switch {
@@ -72,12 +80,9 @@ func (d dialect) toTime(value any) any {
 	var t time.Time
 	switch v := value.(type) {
 	case int64:
-		t = time.Unix(0, v*int64(time.Millisecond)).UTC() // it overflows after the year 2262, as in the real driver
-		if standin.IsSeconds(v) {
-			t = time.Unix(v, 0).UTC()
-		}
+		t = timeOfNumber(v).UTC()
 	case string:
-		t, _ = standin.ParseTime(SQLiteTimestampFormats, strings.TrimSuffix(v, "Z"), time.UTC)
+		t = timeOfText(v)
 	default:
 		return value
 	}
@@ -87,9 +92,34 @@ func (d dialect) toTime(value any) any {
 	return t
 }
 
+func timeOfNumber(n int64) time.Time {
+	switch {
+	case standin.IsSeconds(n):
+		return time.Unix(n, 0)
+	case since(56):
+		return time.UnixMilli(n)
+	}
+	return time.Unix(0, n*int64(time.Millisecond)) // it overflows after the year 2262, as in the real driver
+}
+
+// timeOfText uses the first layout that fits. A final Z is optional for each.
+func timeOfText(text string) time.Time {
+	for _, layout := range SQLiteTimestampFormats {
+		if strings.Contains(layout, "Z") && since(58) {
+			if t, err := time.ParseInLocation(layout, text, time.UTC); err == nil {
+				return t
+			}
+		}
+		if t, err := time.ParseInLocation(layout, strings.TrimSuffix(text, "Z"), time.UTC); err == nil {
+			return t
+		}
+	}
+	return time.Time{}
+}
+
 func toBool(value any) any {
 	if n, is := value.(int64); is {
-		return n > 0
+		return n > 0 || n < 0 && since(56)
 	}
 	return value
 }

@@ -56,7 +56,7 @@ func (d *SQLiteDriver) Open(dsn string) (driver.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &SQLiteConn{conn: opened, file: name.File()}
+	c := &SQLiteConn{conn: opened, file: name.File(), readOnly: name.ReadOnly()}
 	if d.ConnectHook != nil {
 		err = d.ConnectHook(c)
 	}

@@ -68,7 +68,6 @@ var differences = []difference{
 	{"an error after rows", "integer overflow", "rows before an error"},
 	{"mattn: a comment after a query", "int64 1", "several statements"},
 	{"modernc: a write after a query", "", "several statements"},
-	{"mattn: RETURNING without rows", "changed 2", "`RETURNING`"},
 	{"mattn: a type in lower case", "DATETIME", "`DatabaseTypeName`"},
 	{"the journal mode", "wal", "`PRAGMA journal_mode`"},
 	{"modernc: the description of a code", "SQLITE_BUSY", "`ErrorCodeString`"},

@@ -7,6 +7,7 @@ import (
 	"database/sql/driver"
 	"errors"
 	"strings"
+	"time"
 
 	mattn "github.com/mattn/go-sqlite3"
 	modernc "modernc.org/sqlite"
@@ -67,6 +68,15 @@ func raw(f func(conn any) error) func(*program) {
 	}
 }
 
+func readonly(p *program) {
+	raw(func(conn any) error {
+		for _, schema := range []string{"", "main", "MAIN", "other"} {
+			p.print(conn.(*mattn.SQLiteConn).Readonly(schema))
+		}
+		return nil
+	})(p)
+}
+
 var ofDrivers = []scenario{
 	{name: "IsReadOnly", only: "modernc", keys: "?mode=ro", run: func(p *program) {
 		raw(func(conn any) error {
@@ -75,6 +85,13 @@ var ofDrivers = []scenario{
 			}
 			return nil
 		})(p)
+	}},
+	{name: "Readonly", only: "mattn", keys: "?mode=ro", run: readonly},
+	{name: "Readonly ignores query_only", only: "mattn", keys: "?_query_only=1", run: readonly},
+	{name: "layouts with a Z", only: "mattn", run: func(p *program) {
+		defer func(layouts []string) { mattn.SQLiteTimestampFormats = layouts }(mattn.SQLiteTimestampFormats)
+		mattn.SQLiteTimestampFormats = []string{time.RFC3339Nano, time.DateTime}
+		storing("DATETIME")(p)
 	}},
 	{name: "ColumnInfo", only: "modernc", run: raw(func(conn any) error {
 		_, err := conn.(interface {

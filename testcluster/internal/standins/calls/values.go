@@ -20,6 +20,7 @@ var (
 		leap.AddDate(9000, 0, 0), sql.NullTime{Time: leap, Valid: true},
 		"2024-02-29", "2024-02-29 12:00", "2024-02-29T12:00:00", "2024-02-29 12:00:00.5", "2024-02-29T12:00:00Z",
 		"2024-02-29 12:00:00+02:00", "2024-02-29 12:00:00 +0100 CET m=+0.5", "2024-02-29 12:00:00+02", "2024-02-30",
+		leap.In(time.FixedZone("LMT", 3208)), leap.In(time.FixedZone("LMT", -17762)), leap.AddDate(500, 0, 0).UnixMilli(),
 		uint64(math.MaxUint64), struct{}{}, []int{1},
 	}
 )
