@@ -6,7 +6,7 @@
 //
 // A suite gets the data source name of the cluster in the environment variable RSQLD_DSN. One that imports a driver for
 // SQLite gets its stand-in from db/standin, by a line in its go.mod. If it chooses its own files, each of them gets a
-// cluster through RSQLD_FILES_COMMAND. The package absent replaces drivers of databases that are not tested.
+// cluster through RSQLD_FILES_COMMAND. The package absent replaces modules that a suite does not need.
 //
 // The file expected.txt beside each go.mod contains the tests that are expected to fail, one per line, each followed by
 // the reason: a rule of the SQL policy or a guarantee. The suite fails if another test fails or an expected failure

@@ -1,2 +1,2 @@
-// Package dm replaces a driver that a suite imports for a database that is not tested.
+// Package dm replaces a module that a suite does not need, such as the driver of a database that is not tested.
 package dm
