@@ -16,6 +16,7 @@ func TestPlainDrops(t *testing.T) {
 		schema = `pragma foreign_keys=off; create table p(id integer primary key); insert into p values (1), (2);
 			create table c(p references p on delete ACTION); insert into c values (1), (2);
 			create table shop(id primary key); create table sale(s references shop deferrable initially deferred);
+			create table city(id primary key); create table street(c references city); insert into street values (9);
 			create virtual table f using fts5(a); insert into f values ('x');`
 		again     = "create table p(id integer primary key);"
 		temporary = `create temp table tp(id primary key); create temp table tc(p references tp on delete ACTION);
@@ -24,6 +25,7 @@ func TestPlainDrops(t *testing.T) {
 			insert into note values (1); pragma foreign_keys=on;`
 		aside     = "pragma legacy_alter_table=on; alter table p rename to any_name; pragma legacy_alter_table=off;"
 		violation = "insert into sale values (7);"
+		sold      = "insert into shop values (7);" + violation
 		// Each of these is part of a remedy.
 		lost, listed = "DELETE FROM", "foreign_key_check"
 	)
@@ -35,7 +37,17 @@ func TestPlainDrops(t *testing.T) {
 		"refilled":          {"drop table p;" + again + "insert into p values (1), (2), (3)", ""},
 		"refilled in part":  {"drop table p;" + again + "insert into p values (1)", lost},
 		"hides a violation": {"drop table p;" + again + violation + "insert into p values (1), (2)", listed},
-		"temporary":         {temporary + "create table kept as select * from tc", ""},
+		"hides a trigger's violation": {"create table log(x); create trigger t after insert on log begin " + violation +
+			"end; drop table p;" + again + "insert into log values (1); insert into p values (1), (2)", listed},
+		"hides a lost parent": {sold + "drop table p;" + again + "delete from shop; insert into p values (1), (2)", listed},
+		"hides an action's violation": {sold + "create table town(id primary key); insert into town values (1);" +
+			"alter table shop add town references town on delete cascade; update shop set town = 1; drop table p;" + again +
+			"delete from town; insert into p values (1), (2)", listed},
+		"hides it in a renamed table": {"drop table p;" + again + "alter table sale rename to deal;" +
+			"insert into deal values (7); insert into p values (1), (2)", listed},
+		"old orphan of a later table": {"drop table p;" + again + "insert into city values (1);" +
+			"alter table street rename to road; insert into p values (1), (2)", ""},
+		"temporary": {temporary + "create table kept as select * from tc", ""},
 		"temporary refilled": {temporary + "create temp table tp(id primary key);" + violation +
 			"insert into tp values (1)", listed},
 		"child after parent": {"drop table p; insert into sale values (7); drop table c", listed},
@@ -81,16 +93,25 @@ func TestRenameWithRequestedKeys(t *testing.T) {
 	f.must("insert into c values (1)")
 }
 
-// The drop of a table without children reads no rows of other tables.
+// A drop reads no rows of tables that its transaction leaves alone.
 func TestDropBesideLargeTable(t *testing.T) {
 	t.Parallel()
 	const rows = 50000
 	f := newFixture(t, model.NewestVersion)
 	f.must(fmt.Sprintf(`create table shop(id primary key); create table sale(s references shop);
 		insert into shop values (1); insert into sale select 1 from generate_series(1, %d)`, rows))
-	const script = `create table a(x); create temp table b(x); create virtual table c using fts5(x);
-		drop table a; drop table b; drop table c; insert into shop values (2)`
-	if steps := f.must(script).Steps; steps > rows {
-		t.Errorf("it takes %d steps", steps)
+	const (
+		parent = "create table p(id primary key, s references shop); insert into p values (1, 1);"
+		family = parent + "create table child(p references p); insert into child values (1);"
+	)
+	for _, script := range []string{
+		`create table a(x); create temp table b(x); create virtual table c using fts5(x);
+			drop table a; drop table b; drop table c; insert into shop values (2)`,
+		family + "drop table p; drop table child",
+		family + "drop table p;" + parent,
+	} {
+		if steps := f.must(script).Steps; steps > rows {
+			t.Errorf("%s takes %d steps", script, steps)
+		}
 	}
 }

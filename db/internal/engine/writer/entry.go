@@ -217,7 +217,7 @@ func (w *Writer) CheckForeignKeys() error {
 		return err
 	}
 	if violated != 0 && w.migration.census != nil {
-		if now, err := w.countOrphans(""); err != nil || w.migration.census.permits(now) {
+		if passes, err := w.passesCensus(); err != nil || passes {
 			return err
 		}
 	}
