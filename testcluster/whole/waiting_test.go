@@ -47,21 +47,25 @@ func (c *Cluster) expectRefusal(err error, says string) {
 	}
 }
 
-// Without n2, the quorum would need n3, which fails while the command waits.
+// Without n2, the quorum would need n3, which fails while the command waits: long before the wait ends, or at its end.
 func TestVoterFailsWhileChangeWaits(t *testing.T) {
 	t.Parallel()
 	for _, command := range []string{"remove n2", "demote n2"} {
-		Start(t, Options{}, func(c *Cluster) {
-			before, release := c.facts(), c.holdWriteLock()
-			result := c.startWaiting(c.Context(), command)
-			c.Node(3).Kill()
-			time.Sleep(time.Second)
-			release()
-			c.expectRefusal(<-result, "not a majority")
-			c.must(c.Client(1).Exec("create table t(x)"))
-			c.expectFacts(before)
-			c.expectRefusal(c.Client(1).Control("promote", "n2"), "is a voter already")
-		})
+		for _, fail := range []func(*Node){(*Node).Kill, (*Node).CutPower, (*Node).Stop} {
+			for _, pause := range []time.Duration{time.Second, 0} {
+				Start(t, Options{}, func(c *Cluster) {
+					before, release := c.facts(), c.holdWriteLock()
+					result := c.startWaiting(c.Context(), command)
+					fail(c.Node(3))
+					time.Sleep(pause)
+					release()
+					c.expectRefusal(<-result, "not a majority")
+					c.must(c.Client(1).Exec("create table t(x)"))
+					c.expectFacts(before)
+					c.expectRefusal(c.Client(1).Control("promote", "n2"), "is a voter already")
+				})
+			}
+		}
 	}
 }
 

@@ -160,15 +160,29 @@ func (mg *Manager) awaitMajorityWithLog(
 	return behind, failed
 }
 
-// checkStaying returns an error if the majority of the future voters needs one that is about to stop. Those that are
-// not behind must be a majority.
+// checkStaying returns an error if the majority of the future voters needs one that is gone or about to stop. It asks
+// those that are not behind, which must be a majority, because a voter counts as caught up for a while after it fails.
 func (mg *Manager) checkStaying(ctx context.Context, leaves raft.ID, after, behind []raft.ID) *fault.Error {
 	current := without(after, behind...)
-	stopping := mg.stopping(ctx, current...)
+	presences := task.InParallel(current, func(id raft.ID) presence { return mg.presenceOf(ctx, id) })
+	var gone, leaving []raft.ID
+	for i, id := range current {
+		switch presences[i] {
+		case silent:
+			gone = append(gone, id)
+		case stopping:
+			leaving = append(leaving, id)
+		}
+	}
+	answering := len(current) - len(gone)
+	if answering <= len(after)/2 {
+		return fault.Protocol("without node %d, %d of %d voters would answer, which is not a majority: "+
+			"start node %d, or remove it first", leaves, answering, len(after), gone[0])
+	}
 	// The cluster loses the vote of a stopping node anyway.
-	if len(current)-len(stopping) <= len(after)/2 && len(mg.stopping(ctx, leaves)) == 0 {
+	if answering-len(leaving) <= len(after)/2 && mg.presenceOf(ctx, leaves) != stopping {
 		return fault.Protocol("without node %d, the majority would need node %d, which is stopping: "+
-			"wait until it is back", leaves, stopping[0])
+			"wait until it is back", leaves, leaving[0])
 	}
 	return nil
 }

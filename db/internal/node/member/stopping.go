@@ -2,7 +2,6 @@ package member
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
@@ -44,20 +43,29 @@ func (mg *Manager) transferIfIdle(ctx context.Context, to raft.ID) error {
 	return mg.replica.Transfer(ctx, to)
 }
 
-// stopping returns those of some members that say that they are about to stop. A member that is not ready for another
-// reason, such as a full disk, still counts for a change of the members, because that change may be the remedy.
-func (mg *Manager) stopping(ctx context.Context, ids ...raft.ID) []raft.ID {
-	ctx, cancel := context.WithTimeout(ctx, mg.cluster.AnswerTimeout(ProgressTimeout))
-	defer cancel()
-	return slices.Concat(task.InParallel(ids, func(id raft.ID) []raft.ID {
-		isStopping := mg.cluster.IsStopping()
-		if id != mg.self.Node {
-			row, failed := cluster.QueryOne[cluster.ConditionRow](ctx, mg.cluster, id, "condition")
-			isStopping = failed == nil && row.Condition.Stopping // lagging finds those that do not answer
+// A presence is what a member says when it is asked whether it stays. A member that is not ready for another reason,
+// such as a full disk, still counts for a change of the members, because that change may be the remedy.
+type presence int
+
+const (
+	staying presence = iota
+	stopping
+	silent
+)
+
+func (mg *Manager) presenceOf(ctx context.Context, id raft.ID) presence {
+	isStopping := mg.cluster.IsStopping()
+	if id != mg.self.Node {
+		ctx, cancel := context.WithTimeout(ctx, mg.cluster.AnswerTimeout(ProgressTimeout))
+		defer cancel()
+		row, failed := cluster.QueryOne[cluster.ConditionRow](ctx, mg.cluster, id, "condition")
+		if failed != nil {
+			return silent
 		}
-		if !isStopping {
-			return nil
-		}
-		return []raft.ID{id}
-	})...)
+		isStopping = row.Condition.Stopping
+	}
+	if isStopping {
+		return stopping
+	}
+	return staying
 }
