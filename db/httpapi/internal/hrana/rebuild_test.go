@@ -128,6 +128,7 @@ func TestLonePragma(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.alone(t, 1, emptyMigration)
+		s.alone(t, 1, "pragma defer_foreign_keys=on;"+keysOff+"create table g(x);"+keysOn+"; pragma defer_foreign_keys=off")
 		s.alone(t, 1, keysOff)
 		s.pipeline(t, 1, executeBody(keysOn)).expect(t, http.StatusBadRequest, "rsqld set sql.foreign_keys=on")
 	})
