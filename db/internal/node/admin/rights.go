@@ -58,6 +58,9 @@ func (r rights) permit(name string, args []string) (verb, *fault.Error) {
 // to which the client is connected limits it, the error permits a retry on another node, unless the verb concerns the
 // learner itself.
 func (r rights) roleError(name string, v verb) *fault.Error {
+	if r.userRole == 0 {
+		return fault.Denied("%s needs role %s, but the access of %s has ended", name, v.Role, r.user)
+	}
 	if r.userRole < v.Role {
 		return fault.Denied("%s needs role %s, but %s has role %s", name, v.Role, r.user, r.role)
 	}

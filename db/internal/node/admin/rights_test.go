@@ -130,6 +130,7 @@ func TestRefusalsOfVerbs(t *testing.T) {
 		{root, "user add \xff", "must be valid UTF-8", false},
 		{root, "upload sum 1 0 \xff", "", false},
 		{writer, "remove", "remove needs role admin, but ann has role write", false},
+		{rights{user: "ann"}, "remove", "the access of ann has ended", false},
 		{tenant, "user", `ann is bound to the database "shop"`, false},
 		{atLearner, "user list", "node 4 is a learner, through which clients have at most role read", true},
 		{atLearner, "backup", "node 4 is a learner", false}, // a voter would copy other files
