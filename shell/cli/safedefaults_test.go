@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
@@ -122,5 +123,26 @@ func TestRestoredClusterJumps(t *testing.T) {
 	status := atNode(t, db.Config{Data: data}, `sql --database shop -c "delete from t"`, "verify", `sql -c .status`)
 	if !regexp.MustCompile(`applied\|\d{16}\n`).MatchString(status) {
 		t.Errorf("the status is\n%s", status)
+	}
+
+	// A client of the archived cluster has seen more writes than the archive had.
+	n, err := db.Open(t.Context(), db.Config{Data: data, Listen: "127.0.0.1:0"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn, err := n.Connector().Open(t.Context())
+	if err != nil {
+		t.Fatal(errors.Join(err, n.Close(t.Context())))
+	}
+	conn.SetMinIndex(1000)
+	results, err := conn.Execute(t.Context(), driver.Request{SQL: "select 1"})
+	if err == nil {
+		err = results.Close()
+	}
+	if !errors.Is(err, driver.ErrGone) {
+		t.Errorf("a read after a lost write returns %v", err)
+	}
+	if err := errors.Join(conn.Close(), n.Close(t.Context())); err != nil {
+		t.Fatal(err)
 	}
 }

@@ -118,7 +118,7 @@ func TestRecoveryJumps(t *testing.T) {
 	})
 }
 
-// A client that has seen a write which the recovery lacks gets an error, and not just the older rows.
+// A client that has seen a write which the recovery lacks gets an error from each node, and not just the older rows.
 func TestRecoveryTellsClients(t *testing.T) {
 	t.Parallel()
 	Start(t, Options{}, func(c *Cluster) {
@@ -126,21 +126,25 @@ func TestRecoveryTellsClients(t *testing.T) {
 		survivor.recoverAlone()
 		survivor.Start()
 		c.awaitReady()
-		kept := survivor.db.Status().Raft.Applied
-		for _, level := range []driver.Level{driver.LevelSession, ""} {
-			for seen, want := range map[raft.Index]error{1: nil, lost: driver.ErrGone, kept: nil} {
-				connector := c.Connector(driver.Config{Addresses: []string{survivor.Address()}, Level: level})
-				conn, err := connector.Open(c.Context())
-				c.must(err)
-				conn.SetMinIndex(uint64(seen))
-				results, err := conn.Execute(c.Context(), driver.Request{SQL: "select * from jumped"})
-				if err == nil {
-					err = results.Close()
+		kept, later := survivor.applied(), c.AddNode()
+		later.Start()
+		c.awaitReady()
+		for _, n := range []*Node{survivor, later} {
+			for _, level := range []driver.Level{driver.LevelSession, ""} {
+				for seen, want := range map[raft.Index]error{1: nil, lost: driver.ErrGone, kept: nil} {
+					connector := c.Connector(driver.Config{Addresses: []string{n.Address()}, Level: level})
+					conn, err := connector.Open(c.Context())
+					c.must(err)
+					conn.SetMinIndex(uint64(seen))
+					results, err := conn.Execute(c.Context(), driver.Request{SQL: "select * from jumped"})
+					if err == nil {
+						err = results.Close()
+					}
+					if !errors.Is(err, want) {
+						c.Errorf("a read at %v at the level %q after the index %d: %v, want %v", n, level, seen, err, want)
+					}
+					c.must(conn.Close())
 				}
-				if !errors.Is(err, want) {
-					c.Errorf("a read at the level %q after the index %d: %v, want %v", level, seen, err, want)
-				}
-				c.must(conn.Close())
 			}
 		}
 	})

@@ -37,7 +37,7 @@ func (pr *Progress) hasReached(index raft.Index) bool {
 	return index <= pr.replica.Applied() || index <= pr.replica.Last().Index
 }
 
-// IsAbandoned reports whether the entry at an index was lost in the recovery of this node.
+// IsAbandoned reports whether the entry at an index was lost in the last recovery or restore of the cluster.
 func (pr *Progress) IsAbandoned(index raft.Index) bool {
 	return pr.self.Gap.Kept.Index < index && index < pr.self.Gap.End
 }

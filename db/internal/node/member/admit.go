@@ -147,8 +147,12 @@ func (mg *Manager) Admit(ctx context.Context, term raft.Term, request *joinpb.Jo
 	keyHash := sha256.Sum256(key)
 	mg.log.Info("admitted a node", "peer", result.Node, "address", request.Address, "learner", request.Learner,
 		"key", hex.EncodeToString(keyHash[:8]))
-	return &joinpb.JoinAnswer{Node: uint64(result.Node), Cluster: mg.clusterID[:], Certificate: certificate,
-		Ca: trusted.DER(), Members: mg.joinMembers(), Epoch: mg.self.Epoch.String()}, nil
+	gap := mg.self.Gap
+	return &joinpb.JoinAnswer{
+		Node: uint64(result.Node), Cluster: mg.clusterID[:], Certificate: certificate, Ca: trusted.DER(),
+		Members: mg.joinMembers(), Epoch: mg.self.Epoch.String(),
+		Gap: &joinpb.Gap{KeptTerm: uint64(gap.Kept.Term), KeptIndex: uint64(gap.Kept.Index), End: uint64(gap.End)},
+	}, nil
 }
 
 // checkRequest returns an error if a request cannot be accepted from any node.
