@@ -51,6 +51,9 @@ func (s *separatedFile) checkFirst(r record) error {
 func (s *separatedFile) checkWidths(t *tally) error {
 	if t.long.found() && !s.options.IgnoreExtra {
 		remedy := "--ignore-extra to drop the last values"
+		if len(s.options.Generated) > 0 && s.header.number == 0 {
+			remedy = "a header with the names if the file has the generated columns too, or " + remedy
+		}
 		if t.long.count == s.rows && s.header.number > 0 && !s.rowNames {
 			remedy = "--row-names if the header lacks the name of the first column, or " + remedy
 		}

@@ -1,6 +1,7 @@
 package tabular
 
 import (
+	"math"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -25,7 +26,8 @@ type number struct {
 	literal bool // is an SQL literal
 	// rounded is set if it was computed as a REAL, and its last digit does not come back.
 	rounded bool
-	// inexact is set if it has no exponent, and a REAL changes its digits before the decimal separator.
+	// inexact is set if a REAL would be infinite, or if it has no exponent and a REAL changes its digits before the
+	// decimal separator.
 	inexact bool
 }
 
@@ -175,7 +177,8 @@ func parseNumber(s string, decimal byte) (n number) {
 	if exponent != "" || digits+len(fraction) > exactDigits {
 		literal := toLiteral(s, decimal)
 		n.measure(literal)
-		n.inexact = exponent == "" && (n.long || n.wide) && changesWhole(literal)
+		n.inexact = exponent == "" && (n.long || n.wide) && changesWhole(literal) ||
+			n.long && exponent != infiniteExponent && overflows(literal)
 	}
 	return n
 }
@@ -226,6 +229,15 @@ func changesWhole(literal string) bool {
 	}
 	value, _ := strconv.ParseFloat(whole, 64) // infinite if it is out of range
 	return strconv.FormatFloat(value, 'f', 0, 64) != whole && strconv.FormatFloat(value, 'f', -1, 64) != whole
+}
+
+// infiniteExponent is the exponent with which SQLite writes infinity as a number.
+const infiniteExponent = "999"
+
+// overflows reports whether a literal is too large for a REAL, as the id 1234e567 is.
+func overflows(literal string) bool {
+	value, _ := strconv.ParseFloat(literal, 64) // infinite if it is out of range
+	return math.IsInf(value, 0)
 }
 
 // isWide reports whether an integer is outside of the range in which a REAL has each one.

@@ -101,6 +101,10 @@ func (j *jsonFile) scan(source Source) error {
 	if j.rows == 0 && j.creates() && len(j.fields) == 0 {
 		return fmt.Errorf("%s contains no object to create a table from", j.options.Name)
 	}
+	if at := j.surrogates; at.found() {
+		return j.options.errorAt(at.line, "half of a surrogate pair is in %s, first %s, and UTF-8 cannot store it: "+
+			`complete it, or replace it by \ufffd`, counted(at.count, "text"), at.value)
+	}
 	j.array, j.keyed = w.array, w.keyed
 	report := func(at finding, format, noun string) {
 		if at.found() {
@@ -108,7 +112,6 @@ func (j *jsonFile) scan(source Source) error {
 		}
 	}
 	report(w.nans, "NaN is read as null in %s", "place")
-	report(j.surrogates, "half of a surrogate pair is replaced by U+FFFD in %s", "text")
 	report(j.indented, "nested JSON keeps its indentation and line ends in %s: compare json(COLUMN), "+
 		"which removes them", "value")
 	report(j.short, "elements are missing in %s: the rest is NULL or its default", "row")
@@ -267,7 +270,7 @@ func (j *jsonFile) observeValue(f *field, raw []byte, line int) (size int) {
 			f.observeSize(parseNumber(value, '.'), value, line)
 		case !j.isNull(value):
 			if raw[0] == '"' && losesSurrogate(raw, value) {
-				j.surrogates.add(line, "")
+				j.surrogates.add(line, value)
 			}
 			if raw[0] != '"' && bytes.ContainsAny(raw, "\r\n") {
 				j.indented.add(line, "")
