@@ -52,6 +52,10 @@ func profileName() string {
 	return cmp.Or(os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), "default")
 }
 
+func credentialsPath() string {
+	return cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), config.DefaultSharedCredentialsFilename())
+}
+
 // checkFiles refuses the files that the SDK would take for empty ones. It would then continue with another identity or
 // another endpoint. The usual files need not be readable, because a service often has no access to its HOME.
 func (t *awsTools) checkFiles() error {
@@ -59,7 +63,7 @@ func (t *awsTools) checkFiles() error {
 	if t.file == "" {
 		paths = []string{
 			cmp.Or(os.Getenv("AWS_CONFIG_FILE"), config.DefaultSharedConfigFilename()),
-			cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), config.DefaultSharedCredentialsFilename()),
+			credentialsPath(),
 		}
 	}
 	for _, path := range paths {
@@ -77,14 +81,27 @@ func (t *awsTools) checkFiles() error {
 }
 
 // endpointOf returns the endpoint of S3 in the order of the AWS tools: the variables, then the profile.
-func endpointOf(settings aws.Config) string {
+func (t *awsTools) endpointOf(ctx context.Context, settings aws.Config) string {
 	endpoint := cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"))
 	for _, source := range settings.ConfigSources {
 		if profile, is := source.(config.SharedConfig); is {
-			endpoint = cmp.Or(endpoint, profile.Services.ServiceValues["s3"]["endpoint_url"], profile.BaseEndpoint)
+			service := profile.Services.ServiceValues["s3"]["endpoint_url"]
+			endpoint = cmp.Or(endpoint, service, t.endpointBesideKeys(ctx), profile.BaseEndpoint)
 		}
 	}
 	return cmp.Or(endpoint, defaultEndpoint)
+}
+
+// endpointBesideKeys returns the endpoint_url of the profile in the file of credentials, or "". The SDK drops it if the
+// other file has that profile too, and the requests would then go to Amazon.
+func (t *awsTools) endpointBesideKeys(ctx context.Context) string {
+	profile, err := config.LoadSharedConfigProfile(ctx, profileName(), func(o *config.LoadSharedConfigOptions) {
+		o.ConfigFiles, o.CredentialsFiles = []string{}, []string{cmp.Or(t.file, credentialsPath())}
+	})
+	if err != nil { // load has accepted the files, so this one has no such profile of its own
+		return ""
+	}
+	return profile.BaseEndpoint
 }
 
 // usesDualStack reports whether the variables, or else the profile, select Amazon's hosts for IPv6.
