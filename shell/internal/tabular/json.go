@@ -269,8 +269,11 @@ func jsonString(quoted []byte) (text string) {
 // losesSurrogate reports whether the text of a JSON string has a replacement character that the string does not have.
 func losesSurrogate(quoted []byte, text string) bool {
 	replaced := strings.Count(text, "\ufffd")
-	return replaced > 0 &&
-		replaced > bytes.Count(quoted, []byte("\ufffd"))+bytes.Count(bytes.ToLower(quoted), []byte(`\ufffd`))
+	if replaced == 0 {
+		return false
+	}
+	escapes := bytes.ToLower(bytes.ReplaceAll(quoted, []byte(`\\`), nil))
+	return replaced > bytes.Count(quoted, []byte("\ufffd"))+bytes.Count(escapes, []byte(`\ufffd`))
 }
 
 func isJSONNumber(raw []byte) bool { return raw[0] == '-' || '0' <= raw[0] && raw[0] <= '9' }

@@ -3,6 +3,7 @@ package tabular
 import (
 	"math"
 	"net/netip"
+	"regexp"
 	"strconv"
 	"strings"
 )
@@ -177,8 +178,7 @@ func parseNumber(s string, decimal byte) (n number) {
 	if exponent != "" || digits+len(fraction) > exactDigits {
 		literal := toLiteral(s, decimal)
 		n.measure(literal)
-		n.inexact = exponent == "" && (n.long || n.wide) && changesWhole(literal) ||
-			n.long && exponent != infiniteExponent && overflows(literal)
+		n.inexact = exponent == "" && (n.long || n.wide) && changesWhole(literal) || n.long && overflows(literal)
 	}
 	return n
 }
@@ -231,13 +231,13 @@ func changesWhole(literal string) bool {
 	return strconv.FormatFloat(value, 'f', 0, 64) != whole && strconv.FormatFloat(value, 'f', -1, 64) != whole
 }
 
-// infiniteExponent is the exponent with which SQLite writes infinity as a number.
-const infiniteExponent = "999"
+// writtenInfinity matches the numbers that SQLite and its users write for infinity.
+var writtenInfinity = regexp.MustCompile(`^[+-]?[19](\.0)?[eE]\+?999$`)
 
-// overflows reports whether a literal is too large for a REAL, as the id 1234e567 is.
+// overflows reports whether a literal is too large for a REAL, as the id 1234e567 is, and does not stand for infinity.
 func overflows(literal string) bool {
 	value, _ := strconv.ParseFloat(literal, 64) // infinite if it is out of range
-	return math.IsInf(value, 0)
+	return math.IsInf(value, 0) && !writtenInfinity.MatchString(literal)
 }
 
 // isWide reports whether an integer is outside of the range in which a REAL has each one.

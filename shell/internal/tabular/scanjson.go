@@ -38,12 +38,12 @@ type jsonFile struct {
 	header   int64
 	assumed  bool
 
-	last                    int64 // the number of the last record
-	array, keyed            bool
-	foreign                 bool   // a record is not written as in an export of the table
-	inner                   string // a member of the first row that contains an array of objects
-	surrogates, short, long finding
-	indented                finding // nested values with line ends
+	last         int64 // the number of the last record
+	array, keyed bool
+	foreign      bool   // a record is not written as in an export of the table
+	inner        string // a member of the first row that contains an array of objects
+	short, long  finding
+	indented     finding // nested values with line ends
 }
 
 // scanJSON finds the records, creates a field for each name of a member, and examines all values.
@@ -100,10 +100,6 @@ func (j *jsonFile) scan(source Source) error {
 	}
 	if j.rows == 0 && j.creates() && len(j.fields) == 0 {
 		return fmt.Errorf("%s contains no object to create a table from", j.options.Name)
-	}
-	if at := j.surrogates; at.found() {
-		return j.options.errorAt(at.line, "half of a surrogate pair is in %s, first %s, and UTF-8 cannot store it: "+
-			`complete it, or replace it by \ufffd`, counted(at.count, "text"), at.value)
 	}
 	j.array, j.keyed = w.array, w.keyed
 	report := func(at finding, format, noun string) {
@@ -270,7 +266,7 @@ func (j *jsonFile) observeValue(f *field, raw []byte, line int) (size int) {
 			f.observeSize(parseNumber(value, '.'), value, line)
 		case !j.isNull(value):
 			if raw[0] == '"' && losesSurrogate(raw, value) {
-				j.surrogates.add(line, value)
+				f.halfPairs.add(line, value)
 			}
 			if raw[0] != '"' && bytes.ContainsAny(raw, "\r\n") {
 				j.indented.add(line, "")
