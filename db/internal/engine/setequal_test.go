@@ -50,10 +50,11 @@ const firstScript = 2
 var readsInternal = regexp.MustCompile(`reindex([^ ]|$)|pragma integrity_check`)
 
 // scriptsOnly returns a log with the scripts of a workload that have the same result in any database. It creates the catalog first,
-// whose page and row statements can count.
+// whose page and row statements can count. So can those of the index of stored results, which a database gets after its first script.
 func scriptsOnly(from *log) *log {
 	l := beginWorkload(from.t)
 	l.command(&commandpb.Command{Body: &commandpb.Command_LimitDatabase{LimitDatabase: new(commandpb.LimitDatabase)}})
+	l.script("select 1")
 	for _, entry := range from.entries {
 		if d, err := model.DecodeEntry(entry); err != nil || d.Command.GetScript() != nil && !readsInternal.Match(entry.Data) {
 			l.add(entry.Kind, entry.Data)
