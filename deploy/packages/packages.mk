@@ -16,7 +16,7 @@ manual:
 	@chmod -R u=rwX,go=rX $(MANUAL)
 
 # $(call nfpm,BINARY,ARCHITECTURE,DIRECTORY,FORMAT) builds a package for Linux.
-nfpm = VERSION=$(VERSION) BINARY=$(1) ARCH=$(2) GOOS= GOARCH= $(GO) run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2 \
+nfpm = VERSION=$(VERSION) BINARY=$(1) ARCH=$(2) GOOS= GOARCH= $(GO) run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0 \
 	package --config deploy/packages/nfpm.yaml --target $(3)/rsqld_$(VERSION)_$(2).$(4) >/dev/null
 
 package-files: manual
