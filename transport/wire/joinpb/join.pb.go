@@ -225,20 +225,23 @@ func (x *JoinRequest) GetLacksArchive() bool {
 }
 
 type JoinAnswer struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Error         string                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"` // empty on success
-	Node          uint64                 `protobuf:"varint,2,opt,name=node,proto3" json:"node,omitempty"`
-	Cluster       []byte                 `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	Certificate   []byte                 `protobuf:"bytes,4,opt,name=certificate,proto3" json:"certificate,omitempty"` // DER
-	Ca            [][]byte               `protobuf:"bytes,5,rep,name=ca,proto3" json:"ca,omitempty"`                   // DER: the trusted authorities, the newest first, and the bridge to it
-	Members       []*Member              `protobuf:"bytes,6,rep,name=members,proto3" json:"members,omitempty"`
-	Retry         bool                   `protobuf:"varint,7,opt,name=retry,proto3" json:"retry,omitempty"`                               // the error may be temporary, such as a missing leader
-	Epoch         string                 `protobuf:"bytes,8,opt,name=epoch,proto3" json:"epoch,omitempty"`                                // changes with each recovery; empty: the first epoch
-	SecretProof   []byte                 `protobuf:"bytes,9,opt,name=secret_proof,json=secretProof,proto3" json:"secret_proof,omitempty"` // HMAC-SHA256 over the TLS exporter, if the request has a valid one
-	Applicant     []byte                 `protobuf:"bytes,10,opt,name=applicant,proto3" json:"applicant,omitempty"`                       // random id of a process that does not belong to a cluster yet
-	Founding      bool                   `protobuf:"varint,11,opt,name=founding,proto3" json:"founding,omitempty"`                        // this process is creating the cluster
-	PortTaken     bool                   `protobuf:"varint,12,opt,name=port_taken,json=portTaken,proto3" json:"port_taken,omitempty"`     // the error is that another member has the chosen_port
-	Gap           *Gap                   `protobuf:"bytes,13,opt,name=gap,proto3" json:"gap,omitempty"`                                   // version 3: the indexes that the last recovery or restore has passed
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Error       string                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"` // empty on success
+	Node        uint64                 `protobuf:"varint,2,opt,name=node,proto3" json:"node,omitempty"`
+	Cluster     []byte                 `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Certificate []byte                 `protobuf:"bytes,4,opt,name=certificate,proto3" json:"certificate,omitempty"` // DER
+	Ca          [][]byte               `protobuf:"bytes,5,rep,name=ca,proto3" json:"ca,omitempty"`                   // DER: the trusted authorities, the newest first, and the bridge to it
+	Members     []*Member              `protobuf:"bytes,6,rep,name=members,proto3" json:"members,omitempty"`
+	Retry       bool                   `protobuf:"varint,7,opt,name=retry,proto3" json:"retry,omitempty"`                               // the error may be temporary, such as a missing leader
+	Epoch       string                 `protobuf:"bytes,8,opt,name=epoch,proto3" json:"epoch,omitempty"`                                // changes with each recovery; empty: the first epoch
+	SecretProof []byte                 `protobuf:"bytes,9,opt,name=secret_proof,json=secretProof,proto3" json:"secret_proof,omitempty"` // HMAC-SHA256 over the TLS exporter, if the request has a valid one
+	Applicant   []byte                 `protobuf:"bytes,10,opt,name=applicant,proto3" json:"applicant,omitempty"`                       // random id of a process that does not belong to a cluster yet
+	Founding    bool                   `protobuf:"varint,11,opt,name=founding,proto3" json:"founding,omitempty"`                        // this process is creating the cluster
+	PortTaken   bool                   `protobuf:"varint,12,opt,name=port_taken,json=portTaken,proto3" json:"port_taken,omitempty"`     // the error is that another member has the chosen_port
+	// Version 3: the last recovery or restore has passed the indexes between the entry that it has kept and gap_end.
+	KeptTerm      uint64 `protobuf:"varint,13,opt,name=kept_term,json=keptTerm,proto3" json:"kept_term,omitempty"`
+	KeptIndex     uint64 `protobuf:"varint,14,opt,name=kept_index,json=keptIndex,proto3" json:"kept_index,omitempty"`
+	GapEnd        uint64 `protobuf:"varint,15,opt,name=gap_end,json=gapEnd,proto3" json:"gap_end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -357,69 +360,23 @@ func (x *JoinAnswer) GetPortTaken() bool {
 	return false
 }
 
-func (x *JoinAnswer) GetGap() *Gap {
-	if x != nil {
-		return x.Gap
-	}
-	return nil
-}
-
-type Gap struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	KeptTerm      uint64                 `protobuf:"varint,1,opt,name=kept_term,json=keptTerm,proto3" json:"kept_term,omitempty"` // of the newest entry that the cluster has of its former history
-	KeptIndex     uint64                 `protobuf:"varint,2,opt,name=kept_index,json=keptIndex,proto3" json:"kept_index,omitempty"`
-	End           uint64                 `protobuf:"varint,3,opt,name=end,proto3" json:"end,omitempty"` // the first index after the gap
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Gap) Reset() {
-	*x = Gap{}
-	mi := &file_transport_wire_join_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Gap) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Gap) ProtoMessage() {}
-
-func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_wire_join_proto_msgTypes[2]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Gap.ProtoReflect.Descriptor instead.
-func (*Gap) Descriptor() ([]byte, []int) {
-	return file_transport_wire_join_proto_rawDescGZIP(), []int{2}
-}
-
-func (x *Gap) GetKeptTerm() uint64 {
+func (x *JoinAnswer) GetKeptTerm() uint64 {
 	if x != nil {
 		return x.KeptTerm
 	}
 	return 0
 }
 
-func (x *Gap) GetKeptIndex() uint64 {
+func (x *JoinAnswer) GetKeptIndex() uint64 {
 	if x != nil {
 		return x.KeptIndex
 	}
 	return 0
 }
 
-func (x *Gap) GetEnd() uint64 {
+func (x *JoinAnswer) GetGapEnd() uint64 {
 	if x != nil {
-		return x.End
+		return x.GapEnd
 	}
 	return 0
 }
@@ -436,7 +393,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_transport_wire_join_proto_msgTypes[3]
+	mi := &file_transport_wire_join_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -448,7 +405,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_wire_join_proto_msgTypes[3]
+	mi := &file_transport_wire_join_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -461,7 +418,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_transport_wire_join_proto_rawDescGZIP(), []int{3}
+	return file_transport_wire_join_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Member) GetId() uint64 {
@@ -519,7 +476,7 @@ const file_transport_wire_join_proto_rawDesc = "" +
 	"\aPurpose\x12\x10\n" +
 	"\fPURPOSE_JOIN\x10\x00\x12\x11\n" +
 	"\rPURPOSE_QUERY\x10\x01\x12\x10\n" +
-	"\fPURPOSE_INIT\x10\x02\"\x81\x03\n" +
+	"\fPURPOSE_INIT\x10\x02\"\xb0\x03\n" +
 	"\n" +
 	"JoinAnswer\x12\x14\n" +
 	"\x05error\x18\x01 \x01(\tR\x05error\x12\x12\n" +
@@ -535,13 +492,11 @@ const file_transport_wire_join_proto_rawDesc = "" +
 	" \x01(\fR\tapplicant\x12\x1a\n" +
 	"\bfounding\x18\v \x01(\bR\bfounding\x12\x1d\n" +
 	"\n" +
-	"port_taken\x18\f \x01(\bR\tportTaken\x12$\n" +
-	"\x03gap\x18\r \x01(\v2\x12.rsqld.join.v1.GapR\x03gap\"S\n" +
-	"\x03Gap\x12\x1b\n" +
-	"\tkept_term\x18\x01 \x01(\x04R\bkeptTerm\x12\x1d\n" +
+	"port_taken\x18\f \x01(\bR\tportTaken\x12\x1b\n" +
+	"\tkept_term\x18\r \x01(\x04R\bkeptTerm\x12\x1d\n" +
 	"\n" +
-	"kept_index\x18\x02 \x01(\x04R\tkeptIndex\x12\x10\n" +
-	"\x03end\x18\x03 \x01(\x04R\x03end\"`\n" +
+	"kept_index\x18\x0e \x01(\x04R\tkeptIndex\x12\x17\n" +
+	"\agap_end\x18\x0f \x01(\x04R\x06gapEnd\"`\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -561,25 +516,23 @@ func file_transport_wire_join_proto_rawDescGZIP() []byte {
 }
 
 var file_transport_wire_join_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_transport_wire_join_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_transport_wire_join_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_transport_wire_join_proto_goTypes = []any{
 	(JoinRequest_Purpose)(0), // 0: rsqld.join.v1.JoinRequest.Purpose
 	(*JoinRequest)(nil),      // 1: rsqld.join.v1.JoinRequest
 	(*JoinAnswer)(nil),       // 2: rsqld.join.v1.JoinAnswer
-	(*Gap)(nil),              // 3: rsqld.join.v1.Gap
-	(*Member)(nil),           // 4: rsqld.join.v1.Member
-	(*sqlpb.Execution)(nil),  // 5: rsqld.sql.v1.Execution
+	(*Member)(nil),           // 3: rsqld.join.v1.Member
+	(*sqlpb.Execution)(nil),  // 4: rsqld.sql.v1.Execution
 }
 var file_transport_wire_join_proto_depIdxs = []int32{
-	5, // 0: rsqld.join.v1.JoinRequest.executions:type_name -> rsqld.sql.v1.Execution
+	4, // 0: rsqld.join.v1.JoinRequest.executions:type_name -> rsqld.sql.v1.Execution
 	0, // 1: rsqld.join.v1.JoinRequest.purpose:type_name -> rsqld.join.v1.JoinRequest.Purpose
-	4, // 2: rsqld.join.v1.JoinAnswer.members:type_name -> rsqld.join.v1.Member
-	3, // 3: rsqld.join.v1.JoinAnswer.gap:type_name -> rsqld.join.v1.Gap
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	3, // 2: rsqld.join.v1.JoinAnswer.members:type_name -> rsqld.join.v1.Member
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_transport_wire_join_proto_init() }
@@ -593,7 +546,7 @@ func file_transport_wire_join_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_transport_wire_join_proto_rawDesc), len(file_transport_wire_join_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   4,
+			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -151,7 +151,7 @@ func (mg *Manager) Admit(ctx context.Context, term raft.Term, request *joinpb.Jo
 	return &joinpb.JoinAnswer{
 		Node: uint64(result.Node), Cluster: mg.clusterID[:], Certificate: certificate, Ca: trusted.DER(),
 		Members: mg.joinMembers(), Epoch: mg.self.Epoch.String(),
-		Gap: &joinpb.Gap{KeptTerm: uint64(gap.Kept.Term), KeptIndex: uint64(gap.Kept.Index), End: uint64(gap.End)},
+		KeptTerm: uint64(gap.Kept.Term), KeptIndex: uint64(gap.Kept.Index), GapEnd: uint64(gap.End),
 	}, nil
 }
 
