@@ -75,10 +75,16 @@ func (s *supervisor) workload(clients []*Client) {
 	write := func() {
 		for _, client := range clients {
 			kind := []Kind{kindSingle, kindScript, kindTransaction}[s.random.IntN(3)]
-			if kind == kindScript { // on a session that a restart has ended, it would have an unknown outcome
-				s.exec(client, "select 1")
-			}
-			s.do(func() error { return client.Do(kind, 5*time.Second) })
+			s.do(func() error {
+				// On a session that a restart has ended, a script would have an unknown outcome. Each step can end
+				// with a restart, so the new session and the script are one step.
+				if kind == kindScript {
+					if err := client.Exec("select 1"); err != nil {
+						return err
+					}
+				}
+				return client.Do(kind, 5*time.Second)
+			})
 		}
 	}
 	restored, padded := clients[s.options.Seed%2], clients[1-s.options.Seed%2]
