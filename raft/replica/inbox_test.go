@@ -59,12 +59,39 @@ func TestInboxRefusesProposals(t *testing.T) {
 // Reads share a round until the loop takes it. Later reads need a new one.
 func TestReadersShareARoundUntilItIsTaken(t *testing.T) {
 	b := newInbox(Limits{})
-	first, _ := b.read()
-	second, _ := b.read()
+	first, isFirstHeld := b.read()
+	second, isSecondHeld := b.read()
 	taken := b.takeRead()
-	third, _ := b.read()
+	third, isThirdHeld := b.read()
+	if isFirstHeld || !isSecondHeld || isThirdHeld {
+		t.Errorf("only a first read may cause a turn: held %t, %t, %t", isFirstHeld, isSecondHeld, isThirdHeld)
+	}
 	if first != second || taken != first || third == first {
 		t.Errorf("rounds %p, %p, taken %p, then %p", first, second, taken, third)
+	}
+}
+
+// A round waits for further reads only after one that had several reads and needed an answer.
+func TestInboxExpectsReads(t *testing.T) {
+	b := newInbox(Limits{})
+	b.hold(false, true)
+	if b.expectsReads() {
+		t.Error("reads are expected before the first round")
+	}
+	for i, round := range []struct {
+		reads           int
+		asksPeers, want bool
+	}{{1, true, false}, {2, true, true}, {2, false, false}, {3, true, true}, {1, true, false}} {
+		for range round.reads {
+			b.read()
+		}
+		b.takeRead()
+		b.hold(false, round.asksPeers)
+		b.takeRead() // a later turn without reads
+		b.hold(false, false)
+		if got := b.expectsReads(); got != round.want {
+			t.Errorf("after round %d, %+v, reads are expected: %t", i, round, got)
+		}
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 // them, however late they use it.
 type SharedRead struct {
 	request ReadRound
+	// isJoined reports that the round has several reads. It is guarded by the mutex of the inbox.
+	isJoined bool
 	// done is closed after index and err are set.
 	done  chan struct{}
 	index raft.Index
