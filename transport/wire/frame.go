@@ -53,7 +53,7 @@ func Limit(m proto.Message) int {
 // is unchanged.
 func AppendFrame(dst []byte, m proto.Message) ([]byte, error) {
 	limit := Limit(m)
-	if g, is := m.(generated); is && isFrequent(m) {
+	if g, is := m.(checked); is && g.IsFrequent() {
 		if size := g.SizeVT(); size <= limit {
 			return appendGenerated(binary.AppendUvarint(dst, uint64(size)), g, size)
 		}
