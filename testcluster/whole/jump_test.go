@@ -136,12 +136,17 @@ func TestRecoveryTellsClients(t *testing.T) {
 					conn, err := connector.Open(c.Context())
 					c.must(err)
 					conn.SetMinIndex(uint64(seen))
-					results, err := conn.Execute(c.Context(), driver.Request{SQL: "select * from jumped"})
-					if err == nil {
-						err = results.Close()
-					}
-					if !errors.Is(err, want) {
+					read := driver.Request{SQL: "select * from jumped"}
+					if _, err := collect(conn.Execute(c.Context(), read)); !errors.Is(err, want) {
 						c.Errorf("a read at %v at the level %q after the index %d: %v, want %v", n, level, seen, err, want)
+					}
+					// The connector now knows the new history. The loss is still reported, but only once.
+					conn.SetMinIndex(uint64(seen))
+					for _, want := range []error{want, nil} {
+						if _, err := collect(conn.Execute(c.Context(), read)); !errors.Is(err, want) {
+							c.Errorf("a later read at %v at the level %q after the index %d: %v, want %v",
+								n, level, seen, err, want)
+						}
 					}
 					c.must(conn.Close())
 				}

@@ -810,6 +810,13 @@ func (m *Execute) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.GivenIndex != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.GivenIndex))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x90
+	}
 	if m.OtherZone {
 		i--
 		if m.OtherZone {
@@ -980,6 +987,13 @@ func (m *Begin) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.GivenIndex != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.GivenIndex))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x98
 	}
 	if m.OtherZone {
 		i--
@@ -2354,6 +2368,9 @@ func (m *Execute) SizeVT() (n int) {
 	if m.OtherZone {
 		n += 3
 	}
+	if m.GivenIndex != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.GivenIndex))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2418,6 +2435,9 @@ func (m *Begin) SizeVT() (n int) {
 	}
 	if m.OtherZone {
 		n += 3
+	}
+	if m.GivenIndex != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.GivenIndex))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4999,6 +5019,25 @@ func (m *Execute) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.OtherZone = bool(v != 0)
+		case 18:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field GivenIndex", wireType)
+			}
+			m.GivenIndex = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.GivenIndex |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -5419,6 +5458,25 @@ func (m *Begin) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.OtherZone = bool(v != 0)
+		case 19:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field GivenIndex", wireType)
+			}
+			m.GivenIndex = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.GivenIndex |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -42,6 +42,7 @@ func (h *handler) servePipeline(w http.ResponseWriter, r *http.Request) {
 	}()
 	if o := body.outline(); body.Baton == "" && o.closes() {
 		if failed := s.checkPragmas(r.Context(), o); failed != nil {
+			setIndex(w.Header(), s.conn.Index())
 			h.refuse(w, r, failed)
 			return
 		}

@@ -30,6 +30,7 @@ func (h *handler) serveSingle(w http.ResponseWriter, r *http.Request) {
 	}
 	defer h.streams.end(s)
 	if failed := checkStateless(r.Context(), s, body.outline()); failed != nil {
+		setIndex(w.Header(), s.conn.Index())
 		h.refuse(w, r, failed)
 		return
 	}

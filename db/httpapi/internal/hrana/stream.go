@@ -175,3 +175,15 @@ func (s *stream) resolve(t text, arguments int) (string, *failure) {
 	}
 	return sql, nil
 }
+
+// requireIndex makes the reads of the stream see the index that a request has named, if any, and what they had to see
+// before. The session gets the named index even if it is lower, so that the node can report its loss.
+func (s *stream) requireIndex(named uint64) {
+	if named == 0 {
+		return
+	}
+	before := s.conn.Index()
+	if s.conn.SetMinIndex(named); s.conn.Index() < before {
+		s.conn.SetMinIndex(before)
+	}
+}
