@@ -56,6 +56,15 @@ func TestConsentHasNoVariable(t *testing.T) {
 	w := newWorld("restore", "old.sqlite")
 	w.variables["RSQLD_YES"] = "true"
 	w.expect(t, exitUsage, "", "--yes")
+
+	// These commands would succeed without the flag, and do something else.
+	for variable, args := range map[string][]string{
+		"RSQLD_SKIP": {"recover", "--yes", t.TempDir()}, "RSQLD_ACCEPT_LOSS": {"inspect", t.TempDir()},
+	} {
+		w := newWorld(args...)
+		w.variables[variable] = "1"
+		w.expect(t, exitUsage, "", variable+" does not set --")
+	}
 }
 
 // A file that receives a secret becomes private, unless somebody has restricted it. Other output leaves the mode alone.
