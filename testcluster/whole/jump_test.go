@@ -140,13 +140,13 @@ func TestRecoveryTellsClients(t *testing.T) {
 					if _, err := collect(conn.Execute(c.Context(), read)); !errors.Is(err, want) {
 						c.Errorf("a read at %v at the level %q after the index %d: %v, want %v", n, level, seen, err, want)
 					}
-					// The connector now knows the new history. The loss is still reported, but only once.
-					conn.SetMinIndex(uint64(seen))
-					for _, want := range []error{want, nil} {
-						if _, err := collect(conn.Execute(c.Context(), read)); !errors.Is(err, want) {
-							c.Errorf("a later read at %v at the level %q after the index %d: %v, want %v",
-								n, level, seen, err, want)
-						}
+					// The connector now knows the new history. The error lasts until the program names another index.
+					if _, err := collect(conn.Execute(c.Context(), read)); !errors.Is(err, want) {
+						c.Errorf("a second read at %v at the level %q after the index %d: %v", n, level, seen, err)
+					}
+					conn.SetMinIndex(conn.Index())
+					if _, err := collect(conn.Execute(c.Context(), read)); err != nil {
+						c.Errorf("a read at %v at the level %q with the new index: %v", n, level, err)
 					}
 					c.must(conn.Close())
 				}

@@ -27,19 +27,19 @@ func TestRecoveryTellsHTTPClients(t *testing.T) {
 		token := fmt.Sprint(added[0].rows[0][0])
 		const read, write = "select * from jumped", "insert into jumped values('new')"
 		hasFailed := func(body string) bool {
-			return !strings.Contains(body, `"step_results"`) || strings.Contains(body, `"code"`)
+			return !strings.Contains(body, `"results"`) || strings.Contains(body, `"code"`)
 		}
 		for _, n := range []*Node{survivor, later} {
 			api, err := httpapi.New(n.db, httpapi.Options{})
 			c.must(err)
-			// send executes statements until one fails.
+			// send executes all statements, also after one has failed.
 			send := func(index string, statements []string) (next, body string) {
-				steps := []string{fmt.Sprintf(`{"stmt":{"sql":%q}}`, statements[0])}
-				for i, sql := range statements[1:] {
-					steps = append(steps, fmt.Sprintf(`{"condition":{"type":"ok","step":%d},"stmt":{"sql":%q}}`, i, sql))
+				var requests strings.Builder
+				for _, sql := range statements {
+					fmt.Fprintf(&requests, `{"type":"execute","stmt":{"sql":%q}},`, sql)
 				}
-				batch := `{"requests":[{"type":"batch","batch":{"steps":[` + strings.Join(steps, ",") + `]}},{"type":"close"}]}`
-				r := httptest.NewRequest(http.MethodPost, "http://localhost/v3/pipeline", strings.NewReader(batch))
+				pipeline := `{"requests":[` + requests.String() + `{"type":"close"}]}`
+				r := httptest.NewRequest(http.MethodPost, "http://localhost/v3/pipeline", strings.NewReader(pipeline))
 				r.Header.Set("Authorization", "Bearer "+token)
 				r.Header.Set("Content-Type", "application/json")
 				r.Header.Set("X-Rsqld-Index", index)
@@ -48,7 +48,8 @@ func TestRecoveryTellsHTTPClients(t *testing.T) {
 				return w.Header().Get("X-Rsqld-Index"), w.Body.String()
 			}
 			for _, statements := range [][]string{
-				{read}, {write}, {"begin", read, "commit"}, {"begin", write, "commit"}, {"begin immediate", write, "commit"},
+				{read}, {write}, {"begin", read, "commit"}, {"begin", write, "commit"}, {read, write},
+				{"begin immediate", write, "commit"}, {"begin immediate", write, write, "rollback"},
 				{"begin transaction readonly", read, "commit"}, {"pragma foreign_keys=on", read},
 			} {
 				if _, body := send("1", statements); hasFailed(body) {
@@ -64,9 +65,9 @@ func TestRecoveryTellsHTTPClients(t *testing.T) {
 			}
 			api.Close()
 		}
-		// Each node has accepted three writes twice.
+		// Each node has accepted four writes twice, and none with the lost index.
 		rows, err := survivor.Query("", "select count(*) from jumped where a = 'new'")
-		if fmt.Sprint(rows) != "[[12]]" || err != nil {
+		if fmt.Sprint(rows) != "[[16]]" || err != nil {
 			c.Errorf("the accepted writes are %v, %v", rows, err)
 		}
 	})
