@@ -30,10 +30,8 @@ type fakeCluster struct {
 	nodes  []*fakeNode
 	leader uint64
 	// shop is the id of the only named database, or zero while it does not exist.
-	shop uint64
-	// relaysZone is that field of each Welcome. It must not change once a session is open.
-	relaysZone bool
-	tasks      sync.WaitGroup
+	shop  uint64
+	tasks sync.WaitGroup
 }
 
 // fakeNode is a simulated node. Its address is its name.
@@ -289,7 +287,7 @@ func (s *fakeSession) hello(h *sqlpb.Hello) {
 	}
 	s.send(&sqlpb.ServerFrame{Frame: &sqlpb.ServerFrame_Welcome{Welcome: &sqlpb.Welcome{
 		Version: 1, Node: n.id, Session: s.id, Leader: leader, Members: members, Product: "rsqld test", Epoch: epoch,
-		Database: database, DatabaseId: s.shop, RelaysZone: n.cluster.relaysZone}}})
+		Database: database, DatabaseId: s.shop}}})
 }
 
 // send sends frames, and reports whether the session is still open.

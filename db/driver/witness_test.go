@@ -17,8 +17,8 @@ func TestWitness(t *testing.T) {
 		for _, n := range f.nodes {
 			n.serve = func(s *fakeSession, frame *sqlpb.ClientFrame) {
 				if id := frame.GetControl().GetId(); id != 0 {
-					row := rowsFrame(id, []any{int64(1), int64(0), int64(0)})
-					s.send(columns(id, "heard", "pending", "busy"), row, done(id, &sqlpb.Done{}))
+					row := rowsFrame(id, []any{int64(1), int64(0), int64(0), int64(0), int64(0)})
+					s.send(columns(id, "heard", "pending", "busy", "hangs", "computes"), row, done(id, &sqlpb.Done{}))
 				} else {
 					s.answer(frame)
 				}

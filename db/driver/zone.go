@@ -1,8 +1,6 @@
 package driver
 
 import (
-	"context"
-
 	"github.com/rsqld/rsqld/db/internal/zone"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
@@ -15,8 +13,6 @@ import (
 type zones struct {
 	// program and node report that the zone is not UTC.
 	program, node bool
-	// areRelayed reports that all nodes of the cluster understand the field other_zone of a request.
-	areRelayed bool
 }
 
 // initZones precedes the first stream of a session. Until a node answers, the last one of its Connector stands in for it.
@@ -26,7 +22,7 @@ func (c *Conn) initZones() {
 
 // learnZone records what the session's new node has said about itself.
 func (c *Conn) learnZone(w *sqlpb.Welcome) {
-	c.zones.node, c.zones.areRelayed = w.OtherZone, w.RelaysZone
+	c.zones.node = w.OtherZone
 	c.connector.hasOtherZone.Store(w.OtherZone)
 }
 
@@ -37,21 +33,4 @@ func (c *Conn) InUTC() bool { return !c.zones.program && !c.zones.node }
 // announcesZone returns the field other_zone of a request with these values.
 func (c *Conn) announcesZone(values *sqlpb.SessionValues) bool {
 	return values == nil && c.zones.program
-}
-
-// turnOffLocalTime executes the pragma before the first request of a session, if a node that executes this request may
-// ignore its field other_zone. The driver cannot choose the values itself, because it does not know the default of
-// PRAGMA foreign_keys.
-func (c *Conn) turnOffLocalTime(ctx context.Context) error {
-	if c.values != nil || c.InUTC() || c.zones.areRelayed || c.tx.Exists() {
-		return nil
-	}
-	results, err := c.sendPacked(ctx, packedRequest{
-		statements: []*sqlpb.Statement{{Sql: "PRAGMA local_time=off"}},
-		level:      LevelLocal, single: true, reads: true, readOnly: true,
-	})
-	if err != nil {
-		return err
-	}
-	return results.Close()
 }

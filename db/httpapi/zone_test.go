@@ -47,8 +47,7 @@ func moveToTokyo(n *whole.Node) {
 	n.Start()
 }
 
-// Only the zones of the program and of its own node count, whichever request is the first of a session. Before version
-// 11 the driver executes the pragma itself.
+// Only the zones of the program and of its own node count, whichever request is the first of a session.
 func TestLocalTimeOfDriver(t *testing.T) {
 	defer zone.Pretend(time.UTC)()
 	whole.Start(t, whole.Options{}, func(c *whole.Cluster) {

@@ -16,7 +16,7 @@ type Answer struct {
 	// Heard is set.
 	Busy bool `column:"busy"`
 	// Hangs reports that the member answers, but says that its disk does not. Heard is then false.
-	Hangs bool `column:"hangs,optional"`
+	Hangs bool `column:"hangs"`
 	// Computes reports that a long read makes progress at that member all the same.
-	Computes bool `column:"computes,optional"`
+	Computes bool `column:"computes"`
 }

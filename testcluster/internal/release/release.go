@@ -72,6 +72,10 @@ var All = []Release{
 		Commit: "6d71680c5fff4ae93389baf1eb020fd8e5c86acf", Version: "0.10.0", Execution: 10,
 		Databases: true, ArchiveKey: true, Outages: true, BackupAll: true, Logins: true, Journals: true,
 	},
+	{
+		Commit: "7b56a3ba1efd52cda4c0d720bfd7c24531868e03", Version: "0.11.0", Execution: 11,
+		Databases: true, ArchiveKey: true, Outages: true, BackupAll: true, Logins: true, Journals: true,
+	},
 }
 
 // Newest returns the last release.

@@ -68,9 +68,6 @@ func (r *run) atomic(ctx context.Context, begin, commit int) (ended bool, err er
 	var sent []int // the step of each statement
 	for i := begin + 1; i < commit; i++ {
 		s := &r.steps[i]
-		if r.key == "" && r.stream.checkDrop(ctx, s.sql) != nil {
-			return false, nil // the earlier steps may change the answer, so the drop is checked again after them
-		}
 		if !sqltext.SetsForeignKeys(s.sql) { // in a transaction it has no effect
 			request.Statements = append(request.Statements, driver.Statement{SQL: s.sql, Args: s.args})
 			sent = append(sent, i)

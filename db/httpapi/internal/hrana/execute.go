@@ -135,9 +135,6 @@ func (r *run) statement(ctx context.Context, i int) error {
 	if isReadOnlyBegin(s.sql) {
 		request.SQL, request.ReadOnly = "BEGIN", true
 	}
-	if err := r.stream.checkDrop(ctx, s.sql); err != nil {
-		return r.refuse(i, err)
-	}
 	defer r.noteTransaction(i, r.stream.conn.Transaction())
 	results, err := r.stream.conn.Execute(ctx, request)
 	r.stream.holdsLock.Store(r.stream.conn.TxInfo().HoldsLock)

@@ -105,7 +105,7 @@ func TestLonePragma(t *testing.T) {
 	withServers(t, 1, func(t *testing.T, s *servers) {
 		s.alone(t, 1, blog)
 		for _, text := range []string{
-			keysOff, legacyOn, "pragma recursive_triggers = on", "pragma like_blobs = off", "pragma quoted_strings = on",
+			keysOff, legacyOn, "pragma recursive_triggers = on", "pragma quoted_strings = on",
 			"pragma local_time = off", keysOff + "select 1", "delete from other;" + keysOff, keysOn + ";" + keysOff,
 			keysOff + legacyOn + ";" + keysOn,
 		} {
@@ -115,7 +115,7 @@ func TestLonePragma(t *testing.T) {
 			}
 			s.pipeline(t, 1, executeBody(text)).expect(t, http.StatusBadRequest, "lasts only until the end of its request")
 		}
-		for _, text := range []string{keysOn, legacyOff, "pragma like_blobs = on", "pragma like_blobs = off; select 1"} {
+		for _, text := range []string{keysOn, legacyOff, "pragma like_blobs = on", "pragma quoted_strings = on; select 1"} {
 			s.alone(t, 1, text)
 		}
 		s.pipeline(t, 1, executeBody("pragma foreign_keys = off off")).expect(t, http.StatusOK, "syntax error")
@@ -188,27 +188,5 @@ func TestPragmaInPool(t *testing.T) {
 		s.post(t, 1, "/v3/cursor", cursorOf(on, "delete from user where id = 2")).expect(t, http.StatusOK, deleted)
 		s.post(t, 2, "/v3/cursor", cursorOf(off, "delete from user")).expect(t, http.StatusOK, deleted)
 		s.expectState(t, []string{blog})
-	})
-}
-
-// At execution version 10 a drop executes actions, so it is refused unless its own request has turned foreign keys off.
-func TestDropBeforeUpgrade(t *testing.T) {
-	t.Parallel()
-	withServers(t, 1, func(t *testing.T, s *servers) {
-		if err := s.control(t.Context(), "upgrade", "back"); err != nil {
-			t.Fatal(err)
-		}
-		const copying = keysOff + "create table x(id integer primary key); insert into x values(1), (7)"
-		s.alone(t, 1, blog)
-		s.alone(t, 1, copying)
-		for _, send := range forms {
-			send(t, s, 1, []string{"drop table user"}).expect(t, http.StatusOK, "would delete or change rows of")
-		}
-		s.expectState(t, []string{blog, copying})
-		rebuild := keysOff + "drop table user; alter table x rename to user"
-		s.alone(t, 1, rebuild)
-		s.expectState(t, []string{blog, copying, rebuild})
-		forms["atomic batch"](t, s, 1, []string{"delete from user", "drop table user"}).expect(t, http.StatusOK, "")
-		s.expectState(t, []string{blog, copying, rebuild, keysOn + "; delete from user; drop table user"})
 	})
 }

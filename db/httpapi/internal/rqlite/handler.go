@@ -62,7 +62,7 @@ func New(o Options) http.Handler {
 type handler struct {
 	Options
 	started time.Time
-	losses  stateless.Losses
+	losses  legacyLosses
 	// spools counts the downloads that have a temporary file.
 	spools atomic.Int32
 }

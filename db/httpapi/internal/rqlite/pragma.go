@@ -23,11 +23,6 @@ func (x *execution) each(yield func(string) bool) {
 	}
 }
 
-func (x *execution) guard() stateless.Guard {
-	owns := func(name string) bool { return slices.Contains(x.pragmas, name) }
-	return stateless.Guard{Conn: x.conn, Losses: &x.losses, Database: x.conn.Database(), Owns: owns}
-}
-
 // permitQuotedStrings lets the statements have texts in double quotes, as rqlite does. Its own examples have them.
 func (x *execution) permitQuotedStrings() error {
 	if !slices.ContainsFunc(x.statements, func(s driver.Statement) bool { return strings.Contains(s.SQL, `"`) }) {
@@ -51,44 +46,22 @@ func (x *execution) prepareSession() error {
 	if err := stateless.CheckPragmas(x.ctx, x.conn, x.level, x.each); err != nil {
 		return err
 	}
-	guard := x.guard()
 	for statement := range x.each {
-		if name := sqltext.PragmaWithValue(statement); stateless.ProtectiveValues[name] != "" && !slices.Contains(x.pragmas, name) {
-			x.pragmas = append(x.pragmas, name)
-		}
-		h, err := guard.Check(x.ctx, statement)
-		if err != nil {
-			return err
-		}
-		if h.Effect != 0 {
-			return refusalOf(h)
+		x.setsLegacy = x.setsLegacy || sqltext.PragmaWithValue(statement) == "legacy_alter_table"
+		if h := sqltext.ParseHead(statement); h.HasNewName && !x.setsLegacy && x.losses.has(x.conn.Database()) {
+			return fmt.Errorf("renaming the table %q may change views and triggers, because PRAGMA legacy_alter_table=on "+
+				"has ended with its request; %w: send the pragma in this request too, or PRAGMA legacy_alter_table=off",
+				h.Name, stateless.ErrNotKept)
 		}
 	}
 	return nil
 }
 
-// refusalOf returns the error of a renaming or a drop.
-func refusalOf(h stateless.Hazard) error {
-	if h.Effect == stateless.RenameRewrites {
-		return fmt.Errorf("renaming the table %q may change views and triggers, because PRAGMA legacy_alter_table=on has ended with its "+
-			"request; %w: send the pragma in this request too, or PRAGMA legacy_alter_table=off", h.Table, stateless.ErrNotKept)
-	}
-	return fmt.Errorf("dropping the table %q would delete or change rows of %q, because PRAGMA foreign_keys=off has ended with its request; "+
-		"%w: send the pragma in this request too, or PRAGMA foreign_keys=on if the rows should change", h.Table, h.Name, stateless.ErrNotKept)
-}
-
-// notePragmas records the pragmas that end with their protective value. One whose value is unknown counts as such.
+// notePragmas records whether PRAGMA legacy_alter_table ends while it is on. An unknown value counts as on.
 func (x *execution) notePragmas() {
-	if len(x.pragmas) == 0 {
+	if !x.setsLegacy {
 		return
 	}
-	guard := x.guard()
-	values, err := stateless.PragmaValues(x.ctx, x.conn, driver.LevelLocal)
-	for _, name := range x.pragmas {
-		if err == nil && values[name] != stateless.ProtectiveValues[name] {
-			x.losses.Remove(guard.Pragma(name))
-		} else {
-			x.losses.Add(guard.Pragma(name))
-		}
-	}
+	values, err := stateless.PragmaValues(x.ctx, x.conn, driver.LevelLocal, driver.Statement{SQL: "PRAGMA legacy_alter_table"})
+	x.losses.note(x.conn.Database(), err != nil || values[0] != int64(0))
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/rsqld/rsqld/db/datadir"
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/internal/engine"
-	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/internal/memory"
 	"github.com/rsqld/rsqld/db/internal/node/access"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
@@ -148,14 +147,13 @@ func (sv *Server) serve(ctx context.Context, s *Session) {
 
 func (sv *Server) welcome(s *Session) *sqlpb.Welcome {
 	leader, _, _ := sv.replica.Leader()
-	version := sv.databases.Default().Execution() // 0 while the node joins
 	return &sqlpb.Welcome{
 		Version: cluster.ProtocolVersion, Node: uint64(sv.self.Node), Cluster: sv.clusterID[:], Session: s.id[:],
 		Leader: uint64(leader), Members: sv.progress.Roster(), ClusterTime: sv.databases.LastTime(),
 		Index: uint64(sv.replica.Applied()), Product: "rsqld " + sv.version,
 		Epoch: sv.self.Epoch.String(), Database: s.database.Name, DatabaseId: uint64(s.database.ID),
 		FormerClusters: identity.FormerClusters(sv.databases.Default().State().Predecessors, sv.clusterID),
-		OtherZone:      sv.hasOtherZone, RelaysZone: version != 0 && model.ZonedSessions.In(version),
+		OtherZone:      sv.hasOtherZone,
 	}
 }
 
