@@ -11,7 +11,7 @@ import (
 //go:generate sh -c "for f in .go _unix.go _windows.go; do sed -f table.sed ../sqlite/newest${DOLLAR}f | gofmt >table${DOLLAR}f; done"
 
 // lastVersion is the newest execution version that uses the SQLite of this package.
-const lastVersion = 10
+const lastVersion = 11
 
 var library = sync.OnceValue(func() *sqlite.Library {
 	l, err := sqlite.NewLibrary(previous)

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -25,6 +26,28 @@ type Inventory struct {
 	// Predecessors contains those of former clusters. All are DER.
 	Authorities  [][]byte `json:"authorities"`
 	Predecessors [][]byte `json:"predecessors,omitempty"`
+}
+
+// WithoutRetired returns the inventory without the settings that a cluster no longer has. Its warnings name those whose
+// loss changes the results of statements.
+func (in Inventory) WithoutRetired() (_ Inventory, warnings []string) {
+	without := func(settings map[string]string) map[string]string {
+		settings = maps.Clone(settings)
+		for _, name := range slices.Sorted(maps.Keys(settings)) {
+			if model.SkipsBlobs(name, settings[name]) {
+				warnings = append(warnings, fmt.Sprintf("the setting %s=off is not restored: %s", name, model.LikeBlobsAdvice))
+			}
+			if model.IsLikeBlobs(name) {
+				delete(settings, name)
+			}
+		}
+		return settings
+	}
+	in.Settings, in.Databases = without(in.Settings), slices.Clone(in.Databases)
+	for i, d := range in.Databases {
+		in.Databases[i].Settings = without(d.Settings)
+	}
+	return in, warnings
 }
 
 // DatabaseID identifies a database within one cluster. No later database of the same name has it.

@@ -39,7 +39,7 @@ func (c *Conn) installText() error {
 			return err
 		}
 	}
-	return c.installLike()
+	return nil
 }
 
 // functionCall is the signature of an SQL function. argv is an array of sqlite3_value*.

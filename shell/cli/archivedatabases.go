@@ -181,8 +181,6 @@ func backUp(ctx context.Context, restored *offline.Restored, d restore.Database,
 	if err != nil {
 		return nil, err
 	}
-	for _, warning := range backup.Warnings {
-		progress.printf("warning: database %s: %s\n", d.Name, warning)
-	}
+	progress.warnOf(d.Name, backup.Warnings)
 	return backup, nil
 }

@@ -278,8 +278,6 @@ const overfill = `!rsqld sql --database scratch -c "create table big as select z
 var settingUses = []optionUse{
 	{steps(fillScratch, "rsqld set sql.foreign_keys.scratch=off", ".use scratch\n"+deleteNan, saveScratch),
 		copyAfter(deleteNan)},
-	{steps("rsqld set sql.like_blobs.scratch=off", "select x'61' like 'a';\n.use scratch\nselect x'61' like 'a'"),
-		exactly("1\n0")},
 	{steps("rsqld set sql.quoted_strings.scratch=on", ".use scratch\nselect \"Größe\""), exactly("Größe")},
 	{steps("rsqld set sql.recursive_triggers.scratch=on", ".use scratch\ncreate table t(n);"+
 		"create trigger down after insert on t when new.n begin insert into t values(new.n - 1); end;"+

@@ -56,7 +56,7 @@ func TestArchiveOfOtherPlatform(t *testing.T) {
 		value, refusal string
 	}{
 		{11, "sin(2)", ""}, {11, "exp(2)", "calls exp()"},
-		{10, "sqrt(2)", ""}, {10, "sin(2)", ""}, {10, "exp(2)", "calls exp()"},
+		{12, "sqrt(2)", ""}, {12, "sin(2)", ""}, {12, "exp(2)", "calls exp()"},
 	} {
 		t.Run(fmt.Sprint(test.version, "/", test.value), func(t *testing.T) {
 			t.Parallel()

@@ -141,9 +141,9 @@ func (p pathTest) losesRight(admin *Client) {
 // Each rule holds on each path, in both execution versions that accept writes, whatever a minority does.
 func TestRulesOfWritePaths(t *testing.T) {
 	t.Parallel()
-	for _, version := range []int{10, db.NewestExecution} {
+	for _, version := range []int{db.NewestExecution - 1, db.NewestExecution} {
 		for _, members := range []string{"healthy", "voter down", "slow learner"} {
-			if testing.Short() && (version == 10 || members != "slow learner") {
+			if testing.Short() && (version < db.NewestExecution || members != "slow learner") {
 				continue
 			}
 			t.Run(fmt.Sprint(version, " ", members), func(t *testing.T) {

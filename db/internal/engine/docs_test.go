@@ -39,7 +39,7 @@ func TestManualTellsTheTruth(t *testing.T) {
 		if name == model.SettingMaxRows || name == model.SettingMaxSteps || name == model.SettingMaxBytes {
 			fallback = "off" // a write becomes a long one, which has no such limit, far below the default
 		}
-		if !strings.Contains(string(limits), "| `"+name+"` | "+cmp.Or(fallback, "empty")+" |") {
+		if !model.IsLikeBlobs(name) && !strings.Contains(string(limits), "| `"+name+"` | "+cmp.Or(fallback, "empty")+" |") {
 			t.Errorf("setting %s with its default %s is not in the manual", name, fallback)
 		}
 	}

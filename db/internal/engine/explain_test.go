@@ -23,7 +23,7 @@ func TestExplainInEntry(t *testing.T) {
 		{"delete from parent", "insert into seen values(changes())", "0", "2"},
 	} {
 		last := uint32(model.HarmlessExplain) - 1
-		for version, want := range map[uint32]string{last: c.old, model.NewestVersion: c.now} {
+		for version, want := range map[uint32]string{last: c.old, last + 1: c.now} {
 			l, e := openAt(t, version)
 			l.must(e, family+"; create table seen(n)")
 			const before = "pragma like_blobs=off; insert into parent values(70), (71);"

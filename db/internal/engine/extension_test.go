@@ -11,6 +11,7 @@ import (
 	lib "modernc.org/sqlite/lib"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/sqlite"
 )
 
 // guestFunction returns 7, and guestExtension adds it to a connection as guest(x).
@@ -78,7 +79,7 @@ func TestExtensionAcrossSwitch(t *testing.T) {
 	l, e := openAt(t, 10)
 	l.must(e, "create table t(a); create index i on t(guest(a)); insert into t values (guest(1))",
 		"create table g(a, b as (guest(a))); insert into g values (1)")
-	l.setExecution(model.Newest())
+	l.setExecution(model.Version{Number: 11, Library: sqlite.Newest})
 	if err := l.run(e, "insert into t values (1)").Err; !strings.Contains(fmt.Sprint(err), "function: guest") {
 		t.Errorf("a write to the index: %v", err)
 	}

@@ -14,11 +14,9 @@ func TestDamageInRehearsal(t *testing.T) {
 		{isDamage: true}, {isFollower: true}, {isFollower: true, hasBadPage: true, isDamage: true},
 	} {
 		e, l := openWithTable(t, nil)
-		values := e.NewSessionValues()
-		values.ForeignKeys, l.session = false, &values // as in a dump, which may have such an index
-		l.must(e, `create table j(id integer primary key, a); create index i on j(a) where length(json_array(a)) > 5;
+		// A dump may have such an index.
+		l.must(e, `pragma foreign_keys=off; create table j(id integer primary key, a); create index i on j(a) where length(json_array(a)) > 5;
 			insert into j values(1, json('[1]'))`)
-		l.session = nil
 		if test.hasBadPage {
 			noError(t, e.Close())
 			corrupt(t, e, "j")

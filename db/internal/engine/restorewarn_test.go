@@ -23,17 +23,3 @@ func TestRestoreWarnsOfActions(t *testing.T) {
 		}
 	}
 }
-
-func TestRestoreWarnsOfBlobs(t *testing.T) {
-	t.Parallel()
-	for schema, want := range map[string]string{
-		"create table t(a varchar(9), b)":                                  "",
-		"create table t(a, b); create index i on t(b) where A like 'z%'":   "CAST(column AS TEXT)",
-		"create table t(a blob, b text); create index i on t(b like 'a%')": "",
-	} {
-		_, got := restored(t, restorefile.RestoreOptions{}, foreign(t, nil, schema+"; insert into t values (x'61', 'a')"))
-		if !strings.Contains(got, want) || strings.Contains(got, "blobs") != (want != "") {
-			t.Errorf("%s: the warnings are %q, want %q", schema, got, want)
-		}
-	}
-}

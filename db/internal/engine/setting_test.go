@@ -112,7 +112,7 @@ func TestChangeSettings(t *testing.T) {
 		}
 		again := openEngine(t, Config{Dir: e.config.Dir})
 		s := again.Settings()
-		if s[model.SettingForeignKeys] != "on" || s[model.SettingMaxRows] != model.SettingDefaults[model.SettingMaxRows] || s[model.SettingMaxValue] != "2097152" || len(s) != len(model.SettingDefaults) {
+		if s[model.SettingForeignKeys] != "on" || s[model.SettingMaxRows] != model.SettingDefaults[model.SettingMaxRows] || s[model.SettingMaxValue] != "2097152" || len(s) != len(model.SettingDefaults)-1 { // without sql.like_blobs
 			t.Errorf("settings %v", s)
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/db/internal/engine/model"
 )
 
 // A new index that would miss rows is refused, except in a dump and in the entries of earlier versions.
@@ -68,5 +70,21 @@ func TestIndexWithoutSubtype(t *testing.T) {
 	}
 	if got := rowsOf(t, e, "pragma integrity_check"); got != "ok" {
 		t.Error(got)
+	}
+}
+
+// A default without foreign keys is no sign of a dump. Only the session's own pragma is.
+func TestIndexOnSubtypeWithoutForeignKeys(t *testing.T) {
+	t.Parallel()
+	const create = "create index i on t(json_array(a))"
+	for _, keys := range []bool{false, true} {
+		l, e := openAt(t, uint32(model.DeclinedKeys))
+		l.must(e, "create table t(a)")
+		l.session = &model.SessionValues{ForeignKeys: keys}
+		if err := l.run(e, create).Err; !strings.Contains(fmt.Sprint(err), "run PRAGMA foreign_keys=OFF first") {
+			t.Errorf("with foreign keys %t: %v", keys, err)
+		}
+		l.session = l.must(e, "PRAGMA foreign_keys=OFF", "delete from t").Session
+		l.must(e, create)
 	}
 }

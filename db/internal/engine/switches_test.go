@@ -18,11 +18,12 @@ func readWith(t *testing.T, e *Engine, s sqlite.Switches, sql string) string {
 	return got.String()
 }
 
-// Sessions of both kinds take turns on the same connections. A cast to text is the truth for those that match blobs.
+// Before the rule UniformLike, sessions of both kinds take turns on the same connections. A cast to text is the truth for those that match blobs.
 func TestLikeBlobs(t *testing.T) {
 	t.Parallel()
 	e, l := openEngine(t, Config{MaxReaders: 1}), newLog(t)
 	l.bootstrap(nil)
+	l.setExecution(model.Version{Number: uint32(model.UniformLike) - 1, Library: sqlite.Newest})
 	l.must(e, `create table t(a text); create index b on t(a); create index n on t(a collate nocase);
 		insert into t values ('ab'), (x'6162'), (x'4142'), (x''), (zeroblob(3)), (x'6125'), ('c'), (x'61ff');
 		create table seen(n)`)
@@ -65,8 +66,7 @@ func TestLikeBlobsInSchema(t *testing.T) {
 		table + ", g as (a like 'a%') not null)":              {insert, update},
 		table + ", check (a not like 'a%'))":                  {insert, update},
 	} {
-		e, l := openEngine(t, Config{}), newLog(t)
-		l.bootstrap(nil)
+		l, e := openAt(t, uint32(model.UniformLike)-1)
 		// A dump turns foreign keys off, and stores what an earlier release has accepted.
 		l.must(e, "pragma foreign_keys=off;"+schema+
 			"; create index first on t(u, a); insert into t(a, u) values (x'6162', 1)")

@@ -3,7 +3,6 @@ package clusterbackup
 import (
 	"context"
 	"fmt"
-	"strconv"
 
 	"github.com/rsqld/rsqld/db/control"
 	"github.com/rsqld/rsqld/db/restore"
@@ -36,6 +35,9 @@ func (r *Restore) ReadOrigins(ctx context.Context) error {
 	})
 }
 
+// Execution returns the execution version of the cluster after ReadOrigins, or 0 if its node does not report it.
+func (r *Restore) Execution() uint32 { return restore.ExecutionOf(r.status) }
+
 func (r *Restore) isOrigin(saved restore.Database, present restore.DatabaseID) bool {
 	return r.status["setting."+originSetting+saved.Name] == r.origin(saved, present)
 }
@@ -51,8 +53,7 @@ func (r *Restore) Ownership(d restore.Database) Ownership {
 // recordOrigin stores the setting if a later restore needs it, and the cluster can. A database that has its own rows
 // again loses the record of an earlier restore.
 func (r *Restore) recordOrigin(ctx context.Context, d restore.Database, present restore.DatabaseID) error {
-	version, _ := strconv.Atoi(r.status["execution"]) // 0 if the node does not report it
-	if version < firstWithOrigins {
+	if r.Execution() < firstWithOrigins {
 		return nil
 	}
 	name, origin := originSetting+d.Name, r.origin(d, present)

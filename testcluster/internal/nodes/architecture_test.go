@@ -6,15 +6,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 	"unsafe"
 
 	"modernc.org/libc"
 
 	"github.com/rsqld/rsqld/db"
-	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/sqlite"
-	"github.com/rsqld/rsqld/testcluster/whole"
 )
 
 // at returns the value at an address of SQLite.
@@ -46,111 +43,22 @@ var otherArchitecture = sync.OnceValues(func() (*sqlite.Library, error) {
 	return sqlite.NewLibrary(table)
 })
 
-// programs returns the execution versions up to newest, on this architecture and on another one.
-func programs(t *testing.T, newest uint32) (own, other []db.ExecutionVersion) {
+// otherProgram returns the execution versions on another architecture.
+func otherProgram(t *testing.T) []db.ExecutionVersion {
 	library, err := otherArchitecture()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return []db.ExecutionVersion{{Number: newest, Library: sqlite.Newest}}, []db.ExecutionVersion{{Number: newest, Library: library}}
-}
-
-// A cluster of two architectures keeps version 10 and all its members, says why, and switches when one remains.
-func TestUpgradeOfMixedCluster(t *testing.T) {
-	t.Parallel()
-	oldOwn, oldOther := programs(t, 10)
-	own, other := programs(t, 11)
-	configure := func(node int, config *db.Config) {
-		if config.Versions = oldOwn; node == 3 {
-			config.Versions = oldOther
-		}
-	}
-	withCluster(t, whole.Options{Configure: configure}, func(t *testing.T, c *cluster) {
-		mustRun(t, c.open(0), "create table t(a)")
-		for i, program := range [][]db.ExecutionVersion{own, own, other} {
-			c.replace(i, program)
-			c.awaitVoters(3)
-		}
-		time.Sleep(5 * time.Second)
-		const cause = "stays at execution version 10, because version 11 needs one architecture"
-		for i, others := range []int{1, 1, 2} {
-			mustRun(t, c.open(i), "insert into t values (1)")
-			got := c.statusOf(i, "upgrade")
-			if !strings.Contains(got, cause) || strings.Count(got, "node ") != others+1 {
-				t.Errorf("node %d reports %q", i+1, got)
-			}
-		}
-		refuses(t, c.open(0), cause, "upgrade")
-		refuses(t, c.open(0), "replace the nodes of one architecture", "upgrade")
-		c.awaitExecution(10, 0, 1, 2)
-
-		c.addWith(func(config *db.Config) { config.Versions = own })
-		mustControl(t, c.open(0), "remove", "n3")
-		c.awaitExecution(11, 0, 1, 3)
-		if got := c.statusOf(0, "upgrade"); got != "" {
-			t.Errorf("after the upgrade, status reports %q", got)
-		}
-	})
-}
-
-// A cluster that has used version 11 from its beginning moves to another architecture through version 10.
-func TestMoveToOtherArchitecture(t *testing.T) {
-	t.Parallel()
-	_, other := programs(t, 11)
-	withCluster(t, whole.Options{Nodes: 1}, func(t *testing.T, c *cluster) {
-		mustRun(t, c.open(0), "create table t(a); create index i on t(acosh(a)); insert into t values (2)")
-		mustControl(t, c.open(0), "upgrade", "back")
-		c.addWith(func(config *db.Config) { config.Versions = other })
-		c.awaitExecution(10, 1)
-		mustControl(t, c.open(0), "promote", "n2")
-		mustControl(t, c.open(1), "remove", "n1")
-		c.Until("the removal at the new node", func() error {
-			if members := c.nodes[1].Members(); len(members) > 1 {
-				return fmt.Errorf("the members are %v", members)
-			}
-			return nil
-		})
-		mustControl(t, c.open(1), "upgrade")
-		c.awaitExecution(11, 1)
-		mustRun(t, c.open(1), "reindex; delete from t")
-	})
-}
-
-// A learner of another architecture that was absent during the switch is refused, and returns after the way back.
-func TestOtherArchitectureMissesSwitch(t *testing.T) {
-	t.Parallel()
-	_, other := programs(t, 11)
-	withCluster(t, whole.Options{Nodes: 1}, func(t *testing.T, c *cluster) {
-		mustControl(t, c.open(0), "upgrade", "back")
-		foreignLearner := func(config *db.Config) { config.Learner, config.Versions = true, other }
-		learner := c.addWith(foreignLearner)
-		c.awaitExecution(10, 1)
-		learner.stop()
-		c.Until("the switch", func() error { _, err := control(t, c.open(0), "upgrade"); return err })
-		mustRun(t, c.open(0), "create table t(a)")
-		learner.restart(foreignLearner)
-		time.Sleep(10 * time.Second)
-		if status := learner.Status(); status.Raft.Leader != 0 {
-			t.Errorf("the learner follows node %d", status.Raft.Leader)
-		}
-		if got := strings.Count(c.History.String(), "and join a new one on their platform"); got != 2 {
-			t.Errorf("%d nodes name the way out", got)
-		}
-		mustControl(t, c.open(0), "upgrade", "back")
-		c.Until("the table at the learner", func() error {
-			_, err := learner.machine.Query(driver.LevelLocal, "select * from t")
-			return err
-		})
-	})
+	return []db.ExecutionVersion{{Number: db.NewestExecution, Library: library}}
 }
 
 // A node of another architecture can neither join a cluster nor open its data, and learns the way out.
 func TestOtherArchitectureIsRefused(t *testing.T) {
 	t.Parallel()
-	_, other := programs(t, 11)
+	other := otherProgram(t)
 	check := func(what string, err error) {
 		t.Helper()
-		for _, says := range []string{"differently", "the same architecture", "`rsqld upgrade --back`"} {
+		for _, says := range []string{"differently", "the same architecture", "restore a backup in a new cluster"} {
 			if !strings.Contains(fmt.Sprint(err), says) {
 				t.Errorf("%s returns %v, want %q", what, err, says)
 			}

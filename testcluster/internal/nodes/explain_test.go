@@ -10,7 +10,7 @@ import (
 // No form of EXPLAIN changes the session or the database, wherever it stands.
 func TestExplainChangesNothing(t *testing.T) {
 	t.Parallel()
-	const state = "pragma defer_foreign_keys; pragma foreign_keys; pragma legacy_alter_table; pragma like_blobs;" +
+	const state = "pragma defer_foreign_keys; pragma foreign_keys; pragma legacy_alter_table;" +
 		"pragma recursive_triggers; pragma quoted_strings; pragma local_time; pragma user_version;" +
 		"select changes(), (select count(*) from parent), (select group_concat(name) from sqlite_schema)"
 	const write = "update parent set id = id;"
@@ -21,7 +21,7 @@ func TestExplainChangesNothing(t *testing.T) {
 	want := fmt.Sprint(mustRun(t, conn, state))
 	for _, statement := range []string{
 		"pragma foreign_keys=off", "PRAGMA main.'foreign_keys'(0)", "pragma defer_foreign_keys=on",
-		"pragma legacy_alter_table=on", "pragma like_blobs=off", "pragma recursive_triggers=on",
+		"pragma legacy_alter_table=on", "pragma recursive_triggers=on",
 		"pragma quoted_strings=on", "pragma local_time=off", "pragma user_version=5", "pragma optimize",
 		"delete from parent", "drop table parent", "alter table parent rename to other", "create temp table x(a)",
 		"analyze",

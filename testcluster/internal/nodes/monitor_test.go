@@ -9,32 +9,15 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/sqlite"
 )
 
-// A monitor can ask for the health of the cluster, but cannot read. The role exists only from execution version 11 on.
+// A monitor can ask for the health of the cluster, but cannot read.
 func TestMonitor(t *testing.T) {
-	dir, earlier := t.TempDir(), []db.ExecutionVersion{{Number: 10, Library: sqlite.Newest}}
-	n := openWith(t, db.Config{Data: dir, Versions: earlier})
-	awaitFounded(t, n)
-	mustControl(t, open(t, n, dir), "set", "cluster.upgrade=manual")
-	if err := n.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	n = openWith(t, db.Config{Data: dir})
+	dir := t.TempDir()
+	n := openNode(t, dir)
 	admin := open(t, n, dir)
 	mustRun(t, admin, "create table t(a)")
-	refused := func(says string, words ...string) {
-		t.Helper()
-		if _, err := control(t, admin, words[0], words[1:]...); !strings.Contains(fmt.Sprint(err), says) {
-			t.Errorf("%s: got %v, want %q", words, err, says)
-		}
-	}
-	token := only(t, admin, "user", "add", "prom", "role=read")
-	refused("needs execution version 11", "user", "add", "other", "role=monitor")
-	refused("needs execution version 11", "user", "set", "prom", "role=monitor")
-	mustControl(t, admin, "upgrade")
-	mustControl(t, admin, "user", "set", "prom", "role=monitor")
+	token := only(t, admin, "user", "add", "prom", "role=monitor")
 	monitor := openAs(t, n, driver.Config{Token: token})
 	for _, verb := range []string{"health", "survey", "nodes"} {
 		mustControl(t, monitor, verb)
@@ -45,10 +28,8 @@ func TestMonitor(t *testing.T) {
 			t.Errorf("a read at the level %v: %v", level, err)
 		}
 	}
-	refused("first remove the user prom", "upgrade", "back")
 	mustControl(t, admin, "user", "set", "prom", "role=read")
 	mustRun(t, monitor, "select * from t")
-	mustControl(t, admin, "upgrade", "back")
 }
 
 // No text in double quotes reaches the slow query log or the list of statements. Known names remain.

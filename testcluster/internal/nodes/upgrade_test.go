@@ -19,8 +19,8 @@ import (
 
 // The programs of the previous release and of this one.
 var (
-	oldProgram = []db.ExecutionVersion{{Number: 10, Library: sqlite.Newest}}
-	newProgram = []db.ExecutionVersion{{Number: 11, Library: sqlite.Newest}}
+	oldProgram = []db.ExecutionVersion{{Number: 11, Library: sqlite.Newest}}
+	newProgram = []db.ExecutionVersion{{Number: 12, Library: sqlite.Newest}}
 )
 
 // replace stops a node and starts it with another program.
@@ -66,7 +66,7 @@ func TestUpgrade(t *testing.T) {
 			c.awaitVoters(3)
 			mustRun(t, c.open(i), "insert into t values (1)")
 		}
-		want := "upgrade: 2 of 3 nodes contain execution version 11; missing: node "
+		want := "upgrade: 2 of 3 nodes contain execution version 12; missing: node "
 		for i := range 3 {
 			c.Until("the report of the upgrade", func() error {
 				if got := c.statusOf(i, "upgrade"); !strings.HasPrefix(got, want) {
@@ -78,15 +78,15 @@ func TestUpgrade(t *testing.T) {
 		if lines, err := control(t, c.open(0), "health"); err != nil || !slices.ContainsFunc(lines, func(line string) bool { return strings.HasPrefix(line, "["+want) }) {
 			t.Errorf("health: %q, %v", lines, err)
 		}
-		if lines, err := control(t, c.open(2), "nodes"); err != nil || strings.Count(fmt.Sprint(lines), db.Version+"+11 ") != 2 || strings.Count(fmt.Sprint(lines), db.Version+"+10 ") != 1 {
+		if lines, err := control(t, c.open(2), "nodes"); err != nil || strings.Count(fmt.Sprint(lines), db.Version+"+12 ") != 2 || strings.Count(fmt.Sprint(lines), db.Version+"+11 ") != 1 {
 			t.Errorf("nodes: %q, %v", lines, err)
 		}
 		refuses(t, c.open(0), "start the new program on node ", "upgrade")
-		refuses(t, c.open(0), "needs execution version 11", "user", "add", "prom", "role=monitor")
+		expectError(t, c.open(0), driver.Request{SQL: "select casefold(a) from t"}, "no such function")
 		refuses(t, c.open(0), "restore a backup in a new cluster of that release", "upgrade", "back")
-		c.awaitExecution(10, 0, 1, 2)
-		c.replace(2, newProgram)
 		c.awaitExecution(11, 0, 1, 2)
+		c.replace(2, newProgram)
+		c.awaitExecution(12, 0, 1, 2)
 		if got := c.statusOf(0, "upgrade"); got != "" {
 			t.Errorf("after the upgrade, status reports %q", got)
 		}
@@ -106,13 +106,13 @@ func TestUpgrade(t *testing.T) {
 			return nil
 		})
 		c.replace(2, newProgram)
-		c.awaitExecution(11, 2)
+		c.awaitExecution(12, 2)
 		mustRun(t, c.open(2), "insert into t values (2)") // it has found the leader
 
 		for _, step := range []struct {
 			args    []string
 			version int
-		}{{[]string{"back"}, 10}, {nil, 11}} {
+		}{{[]string{"back"}, 11}, {nil, 12}} {
 			if lines, err := control(t, c.open(1), "upgrade", step.args...); err != nil || len(lines) != 1 {
 				t.Fatalf("upgrade %v: %q, %v", step.args, lines, err)
 			}
@@ -151,7 +151,7 @@ func TestJoinAfterDowngrade(t *testing.T) {
 	configure := func(_ int, config *db.Config) { config.Versions = oldProgram }
 	withCluster(t, whole.Options{Nodes: 1, Configure: configure}, func(t *testing.T, c *cluster) {
 		c.replace(0, newProgram)
-		c.awaitExecution(11, 0)
+		c.awaitExecution(12, 0)
 		mustRun(t, c.open(0), "create table t(a)")
 		mustControl(c, c.open(0), "upgrade", "back")
 		time.Sleep(2 * time.Second)

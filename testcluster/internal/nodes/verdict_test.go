@@ -214,7 +214,7 @@ func TestVerdictLasts(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
 		o := whole.Options{Nodes: nodes, Configure: func(_ int, config *db.Config) {
-			config.Versions = []db.ExecutionVersion{{Number: 10, Library: sqlite.Newest}}
+			config.Versions = []db.ExecutionVersion{{Number: 11, Library: sqlite.Newest}}
 		}}
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
 			inEachDatabase(t, o, func(c *poisoned) {

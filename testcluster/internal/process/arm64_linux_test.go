@@ -26,8 +26,8 @@ var exactExpressions = []string{
 	"geopoly_area(geopoly_regular(x, y, 2, 7))",
 }
 
-// TestArm64 compares amd64 with arm64 under qemu-user. Only inexact functions may differ. From execution version 11 the
-// architectures share no cluster, and before it the result chain must notice a difference.
+// TestArm64 compares amd64 with arm64 under qemu-user. Only inexact functions may differ. The architectures share
+// no cluster, and the replay of an archive must notice a difference.
 func TestArm64(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "rsqld")
 	build := exec.Command("go", "build", "-o", program, "github.com/rsqld/rsqld")
@@ -37,8 +37,7 @@ func TestArm64(t *testing.T) {
 	}
 	store := "file://" + t.TempDir()
 	first := New(t, "n1", "--archive", store).Start()
-	second, arm := New(t, "n2", "--archive", store).Joins(first, first).Start(), New(t, "arm").Joins(first, first)
-	arm.program, arm.wrapper = program, []string{"qemu-aarch64"}
+	second := New(t, "n2", "--archive", store).Joins(first, first).Start()
 	onArm := func(args ...string) (string, error) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		defer cancel()
@@ -52,17 +51,12 @@ func TestArm64(t *testing.T) {
 		}
 	}
 
-	const wayOut = "return to version 10 with `rsqld upgrade --back`"
+	const wayOut = "restore a backup in a new cluster"
 	refusedOnArm(wayOut, "start", "--data", t.TempDir(), "--listen", launch.Address(t), "--join", first.Address,
 		"--token", "@"+filepath.Join(first.Data, "join-token"))
 	second.Stop()
 	refusedOnArm(wayOut, "start", "--data", second.Data, "--listen", second.Address)
 	second.Start()
-	first.eventuallyUpgrade([]string{"upgrade", "back"})
-	AwaitVoters(t, 3, first, second, arm.Start())
-	if printed, code := first.subcommand("upgrade"); code == 0 || !strings.Contains(printed, "replace the nodes of one architecture") {
-		t.Errorf("the upgrade of a mixed cluster exits with %d: %s", code, printed)
-	}
 
 	first.Exec(fmt.Sprintf(`create table number as
 		with recursive n(i) as (select %d union all select (i * 1103515245 + 12345) %% 2147483648 from n limit 3000)
@@ -76,22 +70,13 @@ func TestArm64(t *testing.T) {
 	if out, err := onArm("archive", "verify", store); err != nil {
 		t.Fatalf("arm64 has other results: %s", out)
 	}
-	verified(t, first, second, arm)
 
-	const differing = "log2(12.299)"
-	if first.Value("select "+differing) == arm.Value("select "+differing) {
-		t.Fatalf("%s is equal on both processors: the test needs another argument", differing)
-	}
+	const differing, otherResult = "log2(12.299)", "which linux/arm64 may round differently than linux/amd64"
 	first.Exec("create table t as select 12.299 as x, "+differing+" as v", "create index i on t(log2(x))")
-	want := first.Value("select v from t")
-	arm.EventuallyValue(want, "select v from t")
 	archivedBy(t, first, store)
-	const otherResult = "which linux/arm64 may round differently than linux/amd64"
 	refusedOnArm(otherResult, "archive", "verify", store)
 
-	// At version 11, the commands of arm64 still work with the archive and the backups of amd64.
-	operator{t}.at(first, "remove", arm.Name)
-	first.eventuallyUpgrade([]string{"upgrade"})
+	// The commands of arm64 still work with the archive and the backups of amd64.
 	operator{t}.at(first, "archive", "snapshot")
 	first.Exec("insert into result values (ln(2))")
 	archivedBy(t, first, store)

@@ -12,8 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/standin"
 )
 
-// A connection keeps texts in double quotes, and a LIKE that matches no blobs, from its first statement after an upgrade
-// on. Its cluster has ignored these values when it was opened.
+// A connection keeps texts in double quotes across an upgrade. Its LIKE matches blobs from that upgrade on.
 func TestQuotesOutliveUpgrades(t *testing.T) {
 	must := func(_ any, err error) {
 		t.Helper()
@@ -59,7 +58,10 @@ func TestQuotesOutliveUpgrades(t *testing.T) {
 	for use := range uses {
 		pools[use] = sql.OpenDB(plain{name: name})
 		defer pools[use].Close()
-		must(pools[use].Exec(write))
+		var got string
+		if err := pools[use].QueryRow(write).Scan(&got); err != nil || got != "text0" {
+			t.Errorf("before the upgrade, a write returns %q: %v", got, err)
+		}
 	}
 	pool := sql.OpenDB(plain{name: name})
 	defer pool.Close()
@@ -76,7 +78,7 @@ func TestQuotesOutliveUpgrades(t *testing.T) {
 	}
 	for use, query := range uses {
 		var got string
-		if err := query(pools[use]).Scan(&got); err != nil || got != "text0" {
+		if err := query(pools[use]).Scan(&got); err != nil || got != "text1" {
 			t.Errorf("%s returns %q: %v", use, got, err)
 		}
 		for _, tx := range open { // they have the write lock

@@ -107,8 +107,8 @@ func (n *node) checkVersion4(t *testing.T) {
 	}
 }
 
-// version5Rows selects everything that writeVersion5, writeVersion7, writeVersion8, writeVersion10 and writeLong
-// store.
+// version5Rows selects everything that writeVersion5, writeVersion7, writeVersion8, writeVersion10, writeVersion11
+// and writeLong store.
 const version5Rows = `
 SELECT rowid, what, quote(v) FROM switched ORDER BY rowid;`
 
@@ -123,9 +123,13 @@ INSERT INTO switched VALUES ('like', x'61' LIKE 'a')`)
 }
 
 // checkVersion5 checks the results of writeVersion5.
-func (n *node) checkVersion5(t *testing.T) {
+func (n *node) checkVersion5(t *testing.T, execution int) {
 	t.Helper()
-	n.expect(t, "SELECT DISTINCT v FROM switched WHERE what = 'like' ORDER BY v", "0\n1")
+	want := "0\n1"
+	if execution >= 11 {
+		want = "1"
+	}
+	n.expect(t, "SELECT DISTINCT v FROM switched WHERE what = 'like' ORDER BY v", want)
 }
 
 // version6Setting is a setting that execution version 5 does not have.
@@ -218,6 +222,31 @@ INSERT INTO switched VALUES ('quoted', "text")`)
 func (n *node) checkVersion10(t *testing.T) {
 	t.Helper()
 	n.expect(t, "SELECT DISTINCT v FROM switched WHERE what IN ('children', 'quoted') ORDER BY v", "0\ntext")
+}
+
+// writeVersion11 stores results of LIKE that execution version 12 does not have: in a session that skips blobs, in a
+// definition, and from a search that misses a blob. A later program must get the old results from the log.
+func (n *node) writeVersion11(t *testing.T) {
+	t.Helper()
+	n.Run(t, "sql", "-c", `
+CREATE TABLE code(code TEXT PRIMARY KEY);
+CREATE TABLE coded(code, name TEXT COLLATE NOCASE, matches AS (name LIKE 'ab%'));
+CREATE INDEX coded_name ON coded(code, name);
+PRAGMA like_blobs=off;
+INSERT INTO code VALUES ('2');
+INSERT INTO coded VALUES ('2', 'abc'), ('2', x'6162');
+INSERT INTO switched SELECT 'skipped', sum(matches) + sum(name LIKE 'ab%') FROM coded;
+PRAGMA like_blobs=on;
+INSERT INTO switched SELECT 'missed', count(*) FROM code JOIN coded ON coded.code = code.code
+	WHERE code.code = 2 AND name LIKE 'ab%';
+DROP TABLE coded;
+DROP TABLE code`)
+}
+
+// checkVersion11 checks the results of writeVersion11.
+func (n *node) checkVersion11(t *testing.T) {
+	t.Helper()
+	n.expect(t, "SELECT DISTINCT what, v FROM switched WHERE what IN ('missed', 'skipped') ORDER BY v", "missed,1\nskipped,2")
 }
 
 // checkIncident checks that an incident of the release remains after its cause is gone.

@@ -92,7 +92,7 @@ func (s *stores) checkFeatures(t *testing.T, n *node, state string) {
 	}
 	if s.old.Execution >= 5 {
 		for _, name := range s.lasting() {
-			n.in(name).checkVersion5(t)
+			n.in(name).checkVersion5(t, s.old.Execution)
 		}
 		n.checkLong(t)
 	}
@@ -120,6 +120,11 @@ func (s *stores) checkFeatures(t *testing.T, n *node, state string) {
 	if s.old.Execution == 10 {
 		for _, name := range s.lasting() {
 			n.in(name).checkVersion10(t)
+		}
+	}
+	if s.old.Execution == 11 {
+		for _, name := range s.lasting() {
+			n.in(name).checkVersion11(t)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // servedVersion is the first execution version under which the checkout accepts writes.
-const servedVersion = 10
+const servedVersion = 11
 
 func needsStop(r release.Release) bool { return !r.StoresOnly && r.Execution < servedVersion }
 

@@ -89,6 +89,9 @@ func (s *stores) fill(t *testing.T, n *node, round string) {
 	if s.old.Execution == 10 {
 		n.writeVersion10(t)
 	}
+	if s.old.Execution == 11 {
+		n.writeVersion11(t)
+	}
 }
 
 func (s *stores) writeStopped(t *testing.T) {

@@ -1,9 +1,11 @@
 package indexcheck
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/maphash"
+	"slices"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -16,7 +18,7 @@ var errUnproven = errors.New("SQLite must check the indexes of the table")
 var errDiffers = fmt.Errorf("%w: the entries differ", errUnproven)
 
 // Unproven returns the tables in which PRAGMA integrity_check may find problems that quick_check does not find. The
-// connection must not be in a transaction.
+// connection must have no uncommitted changes.
 func Unproven(conn *sqlite.Conn) (names []string, err error) {
 	doubts, err := Doubts(conn, func(string) bool { return true })
 	for _, d := range doubts {
@@ -34,12 +36,12 @@ type Doubt struct {
 
 // Doubts is Unproven for the tables that wanted accepts.
 func Doubts(conn *sqlite.Conn, wanted func(table string) bool) (doubts []Doubt, err error) {
-	if err := conn.Exec("BEGIN"); err != nil {
+	if err := conn.Exec("SAVEPOINT doubts"); err != nil {
 		return nil, err
 	}
 	defer func() {
 		if !conn.Autocommit() { // some errors end the transaction
-			err = errors.Join(err, conn.Exec("COMMIT"))
+			err = errors.Join(err, conn.Exec("RELEASE doubts"))
 		}
 	}()
 	tables, err := listTables(conn)
@@ -89,14 +91,19 @@ func (t *table) prove(f *file) error {
 			return errDiffers
 		}
 	}
+	if slices.ContainsFunc(t.indexes, func(x *index) bool { return x.readsTime }) {
+		return errUnproven
+	}
 	return nil
 }
 
-// sumRows returns, for each index, the sum of the entries that it must have.
+// sumRows returns, for each index, the sum of the entries that it must have. It computes the entries of all rows even if
+// one is too large, because package likecheck watches these computations.
 func (t *table) sumRows(conn *sqlite.Conn, h *hasher) ([]sum, error) {
 	sums := make([]sum, len(t.indexes))
 	var entry []sqlite.Value
 	var stored sequence
+	var tooLarge error
 	err := model.Query(conn, t.entriesQuery(), func(row *sqlite.Stmt) error {
 		column := 0
 		for i, x := range t.indexes {
@@ -113,7 +120,9 @@ func (t *table) sumRows(conn *sqlite.Conn, h *hasher) ([]sum, error) {
 			}
 			switch {
 			case !isIncluded:
-			case size > maxEntryBytes, x.isTable && !stored.accept(x, entry):
+			case size > maxEntryBytes:
+				tooLarge = errUnproven
+			case x.isTable && !stored.accept(x, entry):
 				return errUnproven
 			case !x.isTable:
 				sums[i].add(h.hash(entry))
@@ -121,7 +130,7 @@ func (t *table) sumRows(conn *sqlite.Conn, h *hasher) ([]sum, error) {
 		}
 		return nil
 	})
-	return sums, err
+	return sums, cmp.Or(err, tooLarge)
 }
 
 // sumEntries returns the sum of the stored entries of an index, after it has checked their form and order.

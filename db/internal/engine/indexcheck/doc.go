@@ -20,5 +20,6 @@
 // of rows, and it writes no file.
 //
 // A table is left to SQLite if one of its indexes differs, calls a date or time function, or has an entry above 1 MiB.
-// That check is several times slower for large indexes. Neither check finds surplus entries in a partial index.
+// That check is several times slower for large indexes. It also overlooks surplus entries in a partial index, which
+// [Doubt].Differs reports.
 package indexcheck

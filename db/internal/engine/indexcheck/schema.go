@@ -35,6 +35,8 @@ type index struct {
 	isUnique, hasRowID bool
 	// isTable is set for the primary key of a table without rowid. Its fields are only those of the key.
 	isTable bool
+	// readsTime is set if an expression calls one of timeFunctions. Equal entries are then no proof.
+	readsTime bool
 }
 
 type field struct {
@@ -113,9 +115,7 @@ func (t *table) loadIndexes(conn *sqlite.Conn) (err error) {
 
 // loadFields reads the fields of the index. terms are the expressions of its CREATE INDEX.
 func (x *index) loadFields(conn *sqlite.Conn, columns []column, terms []string) error {
-	if readsTime(x.condition) || slices.ContainsFunc(terms, readsTime) {
-		return errUnproven
-	}
+	x.readsTime = readsTime(x.condition) || slices.ContainsFunc(terms, readsTime)
 	return model.Query(conn, pragma("index_xinfo", x.name), func(row *sqlite.Stmt) error {
 		if row.ColumnInt64(5) == 1 {
 			x.keyFields++

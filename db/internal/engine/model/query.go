@@ -95,11 +95,11 @@ func Query(conn *sqlite.Conn, sql string, row func(*sqlite.Stmt) error, args ...
 }
 
 // QueryAll returns the result of read for each row of an internal query.
-func QueryAll[T any](conn *sqlite.Conn, sql string, read func(*sqlite.Stmt) T) (rows []T, err error) {
+func QueryAll[T any](conn *sqlite.Conn, sql string, read func(*sqlite.Stmt) T, args ...any) (rows []T, err error) {
 	err = Query(conn, sql, func(stmt *sqlite.Stmt) error {
 		rows = append(rows, read(stmt))
 		return nil
-	})
+	}, args...)
 	return rows, err
 }
 

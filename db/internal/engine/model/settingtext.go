@@ -61,6 +61,9 @@ type SettingHelp struct {
 // DescribeSettings returns all settings in the order of the manual.
 func DescribeSettings() (all []SettingHelp) {
 	for _, row := range allSettings {
+		if IsLikeBlobs(row.name) {
+			continue
+		}
 		if row.isOptional {
 			row.initial, row.zero = "off", "off"
 		}

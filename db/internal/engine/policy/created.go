@@ -52,11 +52,11 @@ type createdIndex struct {
 }
 
 // CheckIndexedSubtypes refuses the indexes that the statement has created if one could miss rows, see
-// sqlite.Conn.IndexedSubtype. It permits them while foreign keys are off, as they are in the dumps of
-// rsqld and sqlite3.
+// sqlite.Conn.IndexedSubtype. It permits them after PRAGMA foreign_keys=off, with which the dumps of rsqld and sqlite3
+// begin.
 func (p *Preparer) CheckIndexedSubtypes(stmt *sqlite.Stmt) error {
 	f := &p.Analysis
-	if !f.createsIndex || stmt.IsExplain() != 0 || !model.UnambiguousIndexes.In(f.version) || !p.Conn.ForeignKeys() {
+	if !f.createsIndex || stmt.IsExplain() != 0 || !model.UnambiguousIndexes.In(f.version) || p.hasTurnedOffKeys() {
 		return nil
 	}
 	for _, index := range f.createdIndexes {
@@ -69,4 +69,10 @@ func (p *Preparer) CheckIndexedSubtypes(stmt *sqlite.Stmt) error {
 		}
 	}
 	return nil
+}
+
+// hasTurnedOffKeys reports whether foreign keys are off because the session has asked for that, and not by its default.
+func (p *Preparer) hasTurnedOffKeys() bool {
+	hasAsked := p.Conn.Switches()&(sqlite.SuspendedKeys|sqlite.DeclinedKeys) != 0
+	return !p.Conn.ForeignKeys() && (hasAsked || !model.DeclinedKeys.In(p.Analysis.version))
 }

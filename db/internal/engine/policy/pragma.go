@@ -150,6 +150,9 @@ func (f *Analysis) checkPragma(a sqlite.Action) (refusal *model.PolicyError, ign
 		f.localPragma = "pragma " + name
 	}
 	f.pragma = max(f.pragma, pragmaReads)
+	if name == "like_blobs" && model.UniformLike.In(f.version) {
+		return f.checkLikeBlobs(a), true
+	}
 	if f.checkSwitch(name, a) {
 		return nil, true
 	}

@@ -50,8 +50,47 @@ func (t *Tables) setExecution(s *commandpb.SetExecution) error {
 		if err := t.storeSettings(t.State.settingsOfReturn(next.Version)); err != nil {
 			return err
 		}
+	case next.Version == uint32(model.UniformLike):
+		if err := t.retireLikeBlobs(); err != nil {
+			return err
+		}
 	}
 	return t.storeExecution(next)
+}
+
+// retireLikeBlobs deletes the setting that the rule UniformLike ends. It refuses that while the setting is off, because
+// statements would silently match more rows.
+func (t *Tables) retireLikeBlobs() error {
+	if names := t.State.SkippingBlobs(); names != nil {
+		return model.Refuse(fmt.Errorf("the setting %s is off: reset it first with `rsqld set %[1]s=`", names[0]))
+	}
+	resets := make(map[string]string)
+	for _, settings := range []map[string]string{t.State.Settings, t.State.DatabaseSettings} {
+		for name := range settings {
+			if model.IsLikeBlobs(name) {
+				resets[name] = ""
+			}
+		}
+	}
+	return t.storeSettings(resets)
+}
+
+// SkippingBlobs returns the sorted names of the settings with which LIKE and GLOB skip blobs.
+func (s *State) SkippingBlobs() (names []string) {
+	for _, settings := range []map[string]string{s.Settings, s.DatabaseSettings} {
+		for name, value := range settings {
+			if model.SkipsBlobs(name, value) {
+				names = append(names, name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// hasRetired reports whether the execution version in use no longer has a setting.
+func (s *State) hasRetired(name string) bool {
+	return model.UniformLike.In(s.Execution.Version) && model.IsLikeBlobs(name)
 }
 
 // settingsOfReturn returns the changes of settings with which the cluster goes back to a version. No operator has set

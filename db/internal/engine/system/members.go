@@ -72,7 +72,7 @@ func (t *Tables) storeSettings(settings map[string]string) error {
 	t.State.Unsettled = true
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		sql, args := "INSERT OR REPLACE INTO _rsqld_settings VALUES (?, ?)", []any{name, settings[name]}
-		if settings[name] == "" {
+		if settings[name] == "" || t.State.hasRetired(name) {
 			sql, args = "DELETE FROM _rsqld_settings WHERE name = ?", args[:1]
 		}
 		if err := model.Exec(t.Conn, sql, args...); err != nil {
