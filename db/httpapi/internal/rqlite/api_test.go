@@ -48,7 +48,7 @@ func TestRequests(t *testing.T) {
 		},
 		"several statements in one text": {
 			{"POST", "/db/execute", `["CREATE TABLE b(x); INSERT INTO b VALUES(1); INSERT INTO b VALUES(2),(3)"]`, 200, `{"results":[{"last_insert_id":3,"rows_affected":2}]}`},
-			{"POST", "/db/execute", `["INSERT INTO b VALUES(4); INSERT INTO none VALUES(1)", "-- nothing", "INSERT INTO b VALUES(5)"]`, 200,
+			{"POST", "/db/execute?errors=v1", `["INSERT INTO b VALUES(4); INSERT INTO none VALUES(1)", "-- nothing", "INSERT INTO b VALUES(5)"]`, 200,
 				`{"results":[{"error":"no such table: none"},{"last_insert_id":4,"rows_affected":1}]}`},
 			{"POST", "/db/load", "CREATE TABLE large(x); INSERT INTO large VALUES('" + strings.Repeat("a", 1<<20) + "')", 200, `{"results":[{"last_insert_id":1,"rows_affected":1}]}`},
 			{"POST", "/db/request?transaction", `["INSERT INTO b VALUES(6); SELECT 1", "SELECT count(*) FROM b"]`, 200,
@@ -178,7 +178,7 @@ func TestRoles(t *testing.T) {
 		}
 		run(t, serve(c, c.Node(1), c.Connector(driver.Config{Token: added[0][0].(string)})), []step{
 			{"POST", "/db/query", `["SELECT 1"]`, 200, `{"results":[{"columns":["1"],"types":["integer"],"values":[[1]]}]}`},
-			{"POST", "/db/execute", `["CREATE TABLE t(x)"]`, 200, `{"results":[{"error":"attempt to write a readonly database: role read of reader may not write"}]}`},
+			{"POST", "/db/execute", `["CREATE TABLE t(x)"]`, 200, `{"results":[{"error":"attempt to write a readonly database: role read of reader may not write",`},
 			{"GET", "/db/backup", "", 403, "backup needs role admin"},
 			{"POST", "/db/load", "SQLite format 3\x00", 403, "upload needs role admin"},
 		})

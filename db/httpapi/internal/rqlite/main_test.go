@@ -61,8 +61,9 @@ type answer struct {
 	body   string
 }
 
-// send sends a request to a node. A body that is not JSON is sent as text. Redirects are not followed.
-func send(t testing.TB, api site, method, path, body string) answer {
+// send sends a request to a node. A body that is not JSON is sent as text. Redirects are not followed. headers are pairs
+// of a name and a value.
+func send(t testing.TB, api site, method, path, body string, headers ...string) answer {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), method, "http://"+api.address+path, strings.NewReader(body))
 	if err != nil {
@@ -71,6 +72,9 @@ func send(t testing.TB, api site, method, path, body string) answer {
 	request.Header.Set("Content-Type", "text/plain")
 	if strings.HasPrefix(body, "[") || strings.HasPrefix(body, "{") {
 		request.Header.Set("Content-Type", "application/json")
+	}
+	for i := 0; i < len(headers); i += 2 {
+		request.Header.Set(headers[i], headers[i+1])
 	}
 	response, err := api.transport.RoundTrip(request)
 	if err != nil {

@@ -27,6 +27,8 @@ type parameters struct {
 
 	transaction, queue, associative, blobArray bool
 	timings, pretty, raftIndex, redirect       bool
+	// errorFormat is v1 for only the key error, and v2 for only error_v2. As in rqlite, all other values mean both.
+	errorFormat string
 
 	level driver.Level // empty for levelAuto
 	// weak reports that reads need only the writes that were acknowledged.
@@ -46,6 +48,7 @@ func parseParameters(query string) (p parameters, err error) {
 	} {
 		*flag = p.values.Has(key)
 	}
+	p.errorFormat = strings.ToLower(p.values.Get("errors"))
 	var unused time.Duration // the node has its own limit for the wait for a quorum
 	for _, d := range []struct {
 		key   string

@@ -31,10 +31,6 @@ var differences = map[int]difference{
 	7:  {"rolled back statements", 200, `[{},{"error":"UNIQUE constraint failed: foo.id"}]`},
 	14: {"SELECT in /db/execute", 200, `"values":[[1]]`},
 	16: {"pragmas", 200, `[["wal"]]`},
-	17: {"x'…' arguments", 200, `"x'deadbeef'"`},
-	18: {"x'…' arguments", 200, `"x'deadbeef'"`},
-	19: {"x'…' arguments", 200, `"x'deadbeef'"`},
-	20: {"x'…' arguments", 200, `"x'deadbeef'"`},
 	24: {"writes in /db/query", 200, `{"error":"attempt to write a readonly database: the request was sent as read-only"}`},
 	26: {"qualify_columns", 400, "qualify_columns is not supported"},
 	27: {"unknown level", 400, `level "bogus" is unknown`},
@@ -97,6 +93,12 @@ func TestRecorded(t *testing.T) {
 			}
 			if line == firstWithoutQuorum {
 				loseQuorum(c)
+			}
+			// rsqld refuses this form of a blob, see TestHexArgument. Its advice must give the results of rqlite.
+			x.Body = strings.ReplaceAll(x.Body, `"x'deadbeef'"`, "[222,173,190,239]")
+			// The recording is older than error_v2, see TestErrorFormats.
+			if path, query, _ := strings.Cut(x.Path, "?"); strings.HasPrefix(path, "/db/") {
+				x.Path = path + "?errors=v1&" + query
 			}
 			got := send(t, sites[node], x.Method, x.Path, x.Body)
 			d, differs := differences[line]
