@@ -1,0 +1,60 @@
+package standins
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"log/slog"
+	"net/url"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/rsqld/rsqld/db"
+	"github.com/rsqld/rsqld/db/standin"
+)
+
+// A program that checks Scan, but not Rows.Err, does not take the loss of its node for the end of its rows.
+func TestScanReportsLostRows(t *testing.T) {
+	config := db.Config{Data: t.TempDir(), Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}
+	node, err := db.Open(t.Context(), config)
+	check(t, err)
+	stop := func() { check(t, node.Abort(context.Background())) }
+	defer stop()
+	cred := url.QueryEscape(filepath.Join(config.Data, "admin.pem"))
+	name, err := standin.ParseName("rsqld://" + node.Address() + "/?cred=" + cred)
+	check(t, err)
+	pool := sql.OpenDB(plain{name: name})
+	defer pool.Close()
+	// scanAll continues after an error of Scan, and checks that the rows before it are the numbers from 1 on.
+	scanAll := func(query string, afterFirst func()) (scanned int, failures []error, final error) {
+		rows, err := pool.Query(query)
+		check(t, err)
+		defer rows.Close()
+		for rows.Next() {
+			var n int
+			if err := rows.Scan(&n, new(sql.RawBytes)); err != nil {
+				failures = append(failures, err)
+			} else if scanned++; n != scanned {
+				t.Fatalf("row %d has the number %d", scanned, n)
+			} else if n == 1 {
+				afterFirst()
+			}
+		}
+		return scanned, failures, rows.Err()
+	}
+
+	const series = " FROM generate_series(1, 100000)"
+	if scanned, failures, err := scanAll("SELECT value, 0"+series, func() {}); scanned != 100_000 || failures != nil || err != nil {
+		t.Errorf("a whole result has %d rows: %v, %v", scanned, failures, err)
+	}
+	_, failures, err := scanAll("SELECT value, abs(-9223372036854775807 - (value > 90000))"+series, func() {})
+	if failures != nil || err == nil || !strings.Contains(err.Error(), "integer overflow") {
+		t.Errorf("an error of the SQL must end the rows as on a file: %v, %v", failures, err)
+	}
+	// No memory would hold this result, so its first row also proves that Query does not receive all of it.
+	scanned, failures, err := scanAll("SELECT value, zeroblob(1000) FROM generate_series(1, 1000000000)", stop)
+	if len(failures) != 1 || err == nil || !errors.Is(failures[0], err) {
+		t.Errorf("after %d rows and the loss of the node, Scan returns %v, and Err %v", scanned, failures, err)
+	}
+}
