@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -91,7 +90,6 @@ type API struct {
 	stopping  atomic.Bool
 	resume    atomic.Pointer[func()] // ends the withdrawal of the node
 	members   members
-	likeHosts sync.Map // the names of the databases about which checkUnselected has warned
 	mux       *http.ServeMux
 	handler   http.Handler // mux behind the checks that apply to all requests
 }

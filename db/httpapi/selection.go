@@ -102,8 +102,8 @@ func (a *API) selection(r *http.Request) (selected, byHost bool) {
 	return byHost || r.Header.Get(namespaceHeader) != "" || r.Header.Get(binaryNamespaceHeader) != "", byHost
 }
 
-// checkUnselected checks a request that got the database default only because it selects none. If it may mean another
-// one, it is refused where the options say how requests select. Otherwise its host name may be a coincidence.
+// checkUnselected checks a request that got the database default only because it selects none. It is refused if its
+// host name may mean another database, as it does in sqld: all tenants would share their tables.
 func (a *API) checkUnselected(r *http.Request, database string) error {
 	selected, _ := a.selection(r)
 	if selected || database != driver.DefaultDatabase || r.Context().Value(noSelectionKey{}) != nil {
@@ -116,19 +116,13 @@ func (a *API) checkUnselected(r *http.Request, database string) error {
 	if isBound, err := a.isBound(r); err != nil || isBound { // the token may select default
 		return err
 	}
-	const advice = "use the token of a database-scoped user, or send the header x-namespace"
 	if label == "" {
-		return badRequest("the request selects no database, which --http-require-database requires: %s", advice)
+		return badRequest("the request selects no database, which --http-require-database requires: " +
+			"use the token of a database-scoped user, or send the header x-namespace")
 	}
-	doubt := fmt.Sprintf("the host name begins with the name of the database %s, but does not select it: %s, "+
-		"or start the nodes with --http-domain DOMAIN and use the name %[1]s.DOMAIN", label, advice)
-	if a.options.RequireDatabase || len(a.options.DatabaseDomains) > 0 {
-		return badRequest("%s", doubt)
-	}
-	if _, isLogged := a.likeHosts.LoadOrStore(label, true); !isLogged {
-		a.log.Warn("an HTTP request uses the database default", "host", r.Host, "reason", doubt)
-	}
-	return nil
+	return badRequest("the host name begins with the name of the database %s, but does not select it: send the header "+
+		"`x-namespace: %[1]s` or `x-namespace: default`, use the token of a database-scoped user, "+
+		"or start the nodes with --http-domain DOMAIN and use the name %[1]s.DOMAIN", label)
 }
 
 // isBound reports whether the user of a request is bound to a database.
@@ -145,11 +139,12 @@ func (a *API) isBound(r *http.Request) (bool, error) {
 }
 
 // databaseLikeHost returns the first label of the Host header if this node has a database with that name, other than default.
+// The advertised name of the node means no tenant, whatever the databases are called.
 func (a *API) databaseLikeHost(r *http.Request) string {
 	host := hostName(r.Host)
 	label, _, _ := strings.Cut(host, ".")
 	node, knows := a.node.(interface{ HasDatabaseNamed(string) bool })
-	if host == "localhost" || isIP(host) || label == driver.DefaultDatabase {
+	if host == "localhost" || isIP(host) || label == driver.DefaultDatabase || host == hostName(a.backend.Address()) {
 		return ""
 	}
 	if !knows || !node.HasDatabaseNamed(label) {
