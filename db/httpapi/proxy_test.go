@@ -234,6 +234,10 @@ func TestProxyOutage(t *testing.T) {
 				c.Errorf("%s: %d %s", path, w.Code, w.Body)
 			}
 		}
+		unchecked := a.send("POST", "/v3/pipeline", pipelineOf("", "pragma foreign_keys=on"), "X-Rsqld-Index", "1")
+		if index := unchecked.Header().Get("X-Rsqld-Index"); index != "1" {
+			c.Errorf("the proxy answers with the index %s, although no node has checked that of the request", index)
+		}
 		fresh := &application{t: c.T, api: a.api, token: a.token}
 		fresh.fails("NO_QUORUM", "pragma foreign_keys=off")
 		fresh.must("PRAGMA foreign_keys = ON;")

@@ -9,7 +9,6 @@ import (
 
 // collector is the output of a batch whose results are a list in a response.
 type collector struct {
-	conn     *driver.Conn
 	response *[]byte
 	pipeline *pipeline
 	failures map[int]*failure
@@ -22,7 +21,7 @@ type collector struct {
 }
 
 func (p *pipeline) newCollector() *collector {
-	return &collector{conn: p.stream.conn, response: &p.response, pipeline: p, failures: make(map[int]*failure), began: time.Now()}
+	return &collector{response: &p.response, pipeline: p, failures: make(map[int]*failure), began: time.Now()}
 }
 
 // skipTo appends null for each step before i that has no result.
@@ -68,7 +67,7 @@ func executed(full error) error {
 }
 
 func (c *collector) end(rows int, done driver.Done) error {
-	*c.response = appendIndex(appendDone(append(*c.response, `],`...), done), c.conn.Index())
+	*c.response = appendIndex(appendDone(append(*c.response, `],`...), done), c.pipeline.stream.index())
 	*c.response = fmt.Appendf(*c.response, `,"rows_read":%d,"rows_written":%d,"query_duration_ms":%.3f}`,
 		rows, done.RowsAffected, float64(time.Since(c.began))/float64(time.Millisecond))
 	c.next, c.start, c.began = c.next+1, 0, time.Now()

@@ -118,7 +118,7 @@ func (c *cursor) start() {
 		var token string
 		token, c.keeps = c.streams.next(c.stream, c.settled())
 		c.head = append(headOf(token, c.streams.idleOf(c.stream)), '}', '\n')
-		setIndex(c.out.Header(), c.stream.conn.Index())
+		setIndex(c.out.Header(), c.stream.index())
 	}
 }
 
@@ -127,7 +127,7 @@ func (c *cursor) start() {
 func (c *cursor) finish() {
 	c.step = c.readsFrom
 	c.start()
-	index := c.stream.conn.Index()
+	index := c.stream.index()
 	c.lines = fmt.Appendf(c.lines, "{\"type\":\"replication_index\",\"replication_index\":%d}\n", index)
 	c.out.Header().Set(http.TrailerPrefix+indexHeader, strconv.FormatUint(index, 10))
 }

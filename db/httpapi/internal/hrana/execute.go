@@ -65,6 +65,7 @@ func (r *run) execute(ctx context.Context) error {
 		if s.condition != nil && s.condition.Type == "is_autocommit" { // this is how the serverless clients ask
 			r.stream.tx.isToldOpen = false
 		}
+		r.stream.askForIndex(ctx, s.sql)
 		answered, err := r.answerEnded(ctx, i)
 		if err != nil {
 			return err
@@ -214,6 +215,7 @@ func (r *run) keyOf(step int) string {
 func (r *run) result(i int, results *driver.Results) error {
 	rows := 0
 	if results.NextResult() {
+		r.stream.noteResult(r.steps[i].sql)
 		err := r.out.begin(i, results.Columns())
 		for err == nil && results.Next() {
 			rows++
@@ -231,6 +233,9 @@ func (r *run) result(i int, results *driver.Results) error {
 	if err := results.Err(); err != nil {
 		return r.fail(i, failureOf(err))
 	}
+	if results.Done().Wrote {
+		r.stream.noteWrite()
+	}
 	r.outcomes[i] = stepSucceeded
 	return r.out.end(rows, results.Done())
 }
@@ -238,6 +243,7 @@ func (r *run) result(i int, results *driver.Results) error {
 // fail sends the error of a step.
 func (r *run) fail(i int, f *failure) error {
 	r.outcomes[i], r.failed = stepFailed, f
+	r.stream.noteFailure(f)
 	return r.out.fail(i, f)
 }
 

@@ -15,6 +15,8 @@ type failure struct {
 	Extended string `json:"extended_code,omitempty"`
 	// Offset is the position of the error in the statement, in bytes. Clients of libSQL ignore it.
 	Offset *int `json:"offset,omitempty"`
+	// index is [driver.Error.Index].
+	index uint64
 }
 
 func (f *failure) Error() string { return f.Message }
@@ -88,7 +90,7 @@ func failureOf(err error) *failure {
 	case failed.Class == driver.ClassOutcomeUnknown: // whatever SQLite's code is
 		return &failure{Message: failed.Message, Code: codeUnknown}
 	}
-	f := &failure{Message: shorten(failed.Message, maxMessage), Code: classCodes[failed.Class]}
+	f := &failure{Message: shorten(failed.Message, maxMessage), Code: classCodes[failed.Class], index: failed.Index()}
 	if name, known := resultCodes[failed.Code]; known && failed.Class != driver.ClassNoDatabase {
 		f.Code = name
 	}

@@ -160,7 +160,7 @@ func (h *handler) streamOf(w http.ResponseWriter, r *http.Request, body content,
 			return nil, failed
 		}
 	}
-	s.requireIndex(max(index, body.outline().index()))
+	s.nameIndex(max(index, body.outline().index()))
 	if err := s.conn.SetLevel(level); err != nil {
 		h.streams.end(s)
 		return nil, invalid(fmt.Errorf("header %s: %w", levelHeader, err))

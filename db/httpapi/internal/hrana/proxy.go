@@ -78,5 +78,6 @@ func (s *stream) setUpAlone(sql string) bool {
 		panic(err) // state has encoded it
 	}
 	s.conn.SetMinIndex(index)
+	s.requireIndex(s.named.unchecked)
 	return true
 }

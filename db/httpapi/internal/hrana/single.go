@@ -30,7 +30,7 @@ func (h *handler) serveSingle(w http.ResponseWriter, r *http.Request) {
 	}
 	defer h.streams.end(s)
 	if failed := checkStateless(r.Context(), s, body.outline()); failed != nil {
-		setIndex(w.Header(), s.conn.Index())
+		setIndex(w.Header(), s.index())
 		h.refuse(w, r, failed)
 		return
 	}
@@ -42,7 +42,7 @@ func (h *handler) serveSingle(w http.ResponseWriter, r *http.Request) {
 	} else {
 		refused, err = p.batch(r.Context(), 0, body.Batch)
 	}
-	setIndex(w.Header(), s.conn.Index())
+	setIndex(w.Header(), s.index())
 	switch {
 	case err != nil:
 		h.refuse(w, r, cancelled(err, body.outline()))

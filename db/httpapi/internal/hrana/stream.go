@@ -51,6 +51,7 @@ type stream struct {
 	journal journal
 	// level is that of the request.
 	level driver.Level
+	named namedIndex
 	// lost is the commit of another stream whose result a repeated request needs, or nil.
 	lost *driver.CommitID
 	// lone is the commit of the last request if it did nothing else. Otherwise it is nil.
@@ -174,16 +175,4 @@ func (s *stream) resolve(t text, arguments int) (string, *failure) {
 		return "", failed
 	}
 	return sql, nil
-}
-
-// requireIndex makes the reads of the stream see the index that a request has named, if any, and what they had to see
-// before. The session gets the named index even if it is lower, so that the node can report its loss.
-func (s *stream) requireIndex(named uint64) {
-	if named == 0 {
-		return
-	}
-	before := s.conn.Index()
-	if s.conn.SetMinIndex(named); s.conn.Index() < before {
-		s.conn.SetMinIndex(before)
-	}
 }
