@@ -135,6 +135,9 @@ func (n *narrator) kill(ctx context.Context, i int) error {
 		return err
 	}
 	switch {
+	case !slices.ContainsFunc(n.all(), func(other int) bool { return n.cluster.State(other).Role != "" }):
+		n.say("n%d is dead. No node runs, so nothing is read or written. The data remain on the disks.", i)
+		return nil
 	case before != i && state.Role == "learner":
 		n.say("n%d was a learner and is dead. It had no vote, so the cluster works as before.", i)
 	case before == 0:
@@ -259,11 +262,11 @@ func (n *narrator) heal(ctx context.Context) error {
 	})
 	leader, state := n.leader()
 	if !equal {
-		n.say("the partition has ended.")
+		n.say("the network has no partition and no delays.")
 		return nil
 	}
-	n.say("the partition has ended. After %v all running nodes follow n%d in term %d and have entry %d. "+
-		"Entries that a minority could not commit are removed.",
+	n.say("the network has no partition and no delays. After %v all running nodes follow n%d in term %d and have "+
+		"entry %d. Any entries that a minority could not commit are removed.",
 		took, leader, state.Term, state.Last)
 	return nil
 }

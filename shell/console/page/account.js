@@ -14,6 +14,7 @@ const input = /** @type {HTMLInputElement} */ (byId("token"));
 export function ask(refusal = "") {
   write(byId("refusal"), refusal);
   write(byId("summary"), "Not signed in");
+  dialog.returnValue = "";
   if (!dialog.open) dialog.showModal();
 }
 
@@ -40,6 +41,8 @@ async function check(typed) {
 /** start connects the dialog. @param {() => void} begin is called when the page can continue with a token */
 export function start(begin) {
   dialog.addEventListener("cancel", (event) => event.preventDefault());
+  // A browser lets a page refuse only the first Escape.
+  dialog.addEventListener("close", () => dialog.returnValue || dialog.open || dialog.showModal());
   byId("credential").addEventListener("submit", async (event) => {
     event.preventDefault();
     const typed = input.value.trim();
@@ -53,7 +56,7 @@ export function start(begin) {
     input.value = "";
     if (token() && token() !== typed) return leave(typed);
     setToken(typed);
-    dialog.close();
+    dialog.close("signed in");
     begin();
   });
 }

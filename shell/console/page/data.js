@@ -5,6 +5,7 @@ import { database, request } from "./api.js";
 import { byId, fill, html, set, tableLink, write } from "./dom.js";
 import { refill } from "./focus.js";
 import { Grid } from "./grid.js";
+import { keep, kept } from "./kept.js";
 import { failure } from "./results.js";
 import { definitions, describe, entries, sizes } from "./schema.js";
 import { source, structure } from "./structure.js";
@@ -18,9 +19,9 @@ const maxCounted = 10_000;
 let open;
 let turn = 0; // the answers of earlier calls of show are dropped
 
-/** show shows the table with a name, or else the one from before, or the first. It keeps the filters and the page of an open table. @param {string} [name] */
+/** show shows the table with a name, or else the one from before, or the first. Each table keeps its filters and its page. @param {string} [name] */
 export async function show(name) {
-  const own = ++turn, place = byId("table");
+  const own = ++turn, place = byId("table"), memory = `table/${database()}`;
   if (place.dataset.database !== database()) {
     place.dataset.database = database();
     replace();
@@ -32,12 +33,14 @@ export async function show(name) {
     const [all, user] = await Promise.all([entries(), request("/v1/user").then((response) => response.json())]);
     if (own !== turn) return;
     const find = (/** @type {string | undefined} */ wanted) => all.find((e) => e.name === wanted) ?? all.find((e) => e.name.toLowerCase() === wanted?.toLowerCase());
-    entry = name === undefined ? find(place.dataset.name) ?? all[0] : find(name);
+    entry = name === undefined ? find(kept(memory)) ?? find(place.dataset.name) ?? all[0] : find(name);
     list(all, entry);
     if (!entry) return replace(html("p", { class: "quiet" }, all.length ? `There is no table ${name}.` : "There are no tables yet. Create one in the SQL editor, or load a file with .import in the shell."));
     const table = await describe(entry), description = JSON.stringify([table, user.role]);
     if (own !== turn) return;
     place.dataset.name = table.name;
+    keep(memory, table.name);
+    if (location.hash === "#data") history.replaceState(null, "", tableLink(table.name).hash);
     if (open?.description !== description) {
       const counted = (/** @type {number} */ rows) => label(table, rows.toLocaleString("en"));
       const grid = new Grid(table, user.role !== "read", counted, () => show(place.dataset.name));

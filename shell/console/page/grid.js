@@ -17,7 +17,7 @@ import { show } from "./value.js";
 /** @import { Column, Table, Term } from "./schema.js" */
 /** @import { Value } from "./value.js" */
 /**
- * @typedef {{table: string, key: string, filters: string[][], sort: Term | null, place: Place, offset: number}} Kept
+ * @typedef {{key: string, filters: string[][], sort: Term | null, place: Place, offset: number}} Kept
  */
 
 const pageRows = 100;
@@ -33,8 +33,8 @@ function cell(value, column) {
   return html("td", { class: value.type }, text.replace(/\r\n|[\r\n]/g, "↵"));
 }
 
-/** @param {Table} table */
-const identity = ({ database, name }) => JSON.stringify([database, name]);
+/** keptName returns the name under which the tab keeps the grid of a table. @param {Table} table */
+const keptName = ({ database, name }) => `grid/${JSON.stringify([database, name])}`;
 
 /** Grid shows a selection of a table. A page begins after a row of its neighbor, so its cost does not depend on its number. */
 export class Grid {
@@ -48,6 +48,9 @@ export class Grid {
   #keys = [];
   /** @type {number | undefined} */
   #total;
+  /** @type {{place: Place, offset: number} | undefined} the offset of a page, as it was counted with the total */
+  #position;
+  #removed = ""; // tells of filters that the table has lost
   #reading = new AbortController();
   #counting = new AbortController();
   #typing = 0;
@@ -86,6 +89,7 @@ export class Grid {
       const input = html("input", {
         type: "search", size: 1, placeholder: "filter", title: filterHelp, "aria-label": `Filter ${column.name}`, autocapitalize: "off", spellcheck: "false",
         value: this.#selection.filters.get(column), oninput: () => this.#filter(column, input.value.trim()),
+        onfocus: () => input.scrollIntoView({ block: "nearest", inline: "nearest" }), // a browser is content with a part
       });
       return html("td", {}, input);
     });
@@ -118,22 +122,23 @@ export class Grid {
   /** #keep stores the selection and the page for the next grid of this table, after a reload or a new structure. */
   #keep() {
     const { table, filters, sort } = this.#selection;
-    keep("grid", {
-      table: identity(table), key: JSON.stringify(table.key), sort, place: this.#place, offset: this.#offset,
+    keep(keptName(table), {
+      key: JSON.stringify(table.key), sort, place: this.#place, offset: this.#offset,
       filters: [...filters].map(([column, typed]) => [column.name, typed]),
     });
   }
 
   /** #restore continues what #keep has stored, as far as the table still has the columns. */
   #restore() {
-    /** @type {Kept | undefined} */
-    const before = kept("grid");
     const { table, filters } = this.#selection;
-    if (before?.table !== identity(table)) return;
+    /** @type {Kept | undefined} */
+    const before = kept(keptName(table));
+    if (!before) return;
     const find = (/** @type {string} */ name) => table.columns.find((column) => column.name === name);
     for (const [name, typed] of before.filters) {
       const column = find(name);
       if (column) filters.set(column, typed);
+      else this.#removed += `The filter of ${name} was removed, because the table has no such column any more. `;
     }
     if (before.sort && !find(before.sort.name)) return;
     this.#selection.sort = before.sort;
@@ -164,6 +169,7 @@ export class Grid {
   #filter(column, typed) {
     if (typed) this.#selection.filters.set(column, typed);
     else this.#selection.filters.delete(column);
+    this.#removed = "";
     this.close();
     this.#total = undefined;
     this.#leave();
@@ -225,25 +231,34 @@ export class Grid {
     this.#describe();
   }
 
-  /** #count reads all rows of the selection, so no page waits for it. */
+  /**
+   * #count reads all rows of the selection, so no page waits for it. It also finds the number of the page's first row,
+   * because others may have added or deleted rows before it.
+   * @returns {Promise<void>}
+   */
   async #count() {
     this.#counting.abort();
-    const { signal } = (this.#counting = new AbortController());
+    const { signal } = (this.#counting = new AbortController()), place = this.#place;
     // A count can take too long where a page does not. The grid then shows no total.
-    const result = await query(queries.count(this.#selection), { signal }).catch(() => undefined);
+    const result = await query(queries.count(this.#selection, place), { signal }).catch(() => undefined);
     if (signal.aborted) return;
-    this.#total = result && Number(show(result.rows[0][0]));
+    const [total, beyond] = result?.rows[0].map((value) => Number(show(value))) ?? [];
+    this.#total = result && total;
+    const offset = place.backward ? Math.max(1, beyond - pageRows) : total - beyond;
+    this.#position = result && place.after ? { place, offset } : undefined;
     if (this.#total !== undefined && !this.#selection.filters.size) this.#counted(this.#total);
     this.#describe();
+    if (this.#position && place !== this.#place && this.#place.after) await this.#count(); // the page was turned
   }
 
   #describe() {
     const shown = this.#keys.length, total = this.#total, { first, previous, next, last } = this.#buttons;
+    if (this.#position?.place === this.#place) this.#offset = this.#position.offset;
     if (total !== undefined && this.#place.backward && !this.#more) this.#offset = Math.max(1, total - shown);
     const range = `${(this.#offset + 1).toLocaleString("en")}–${(this.#offset + shown).toLocaleString("en")}`;
     const none = this.#scroll.ariaBusy ? "Reading …" : this.#notice.querySelector(".error") ? "" : this.#selection.filters.size ? "No row matches the filters." : "There are no rows.";
     write(this.#range, !shown ? none : total === undefined ? `Rows ${range}` : `${range} of ${count(total, "row")}`);
-    write(this.#meaning, describeFilters(this.#selection.filters));
+    write(this.#meaning, this.#removed + describeFilters(this.#selection.filters));
     const isTurning = Object.values(this.#buttons).some((button) => button === document.activeElement);
     first.disabled = previous.disabled = this.#offset === 0;
     next.disabled = !this.#more;

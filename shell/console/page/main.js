@@ -64,6 +64,10 @@ function summarize(state) {
   Object.values(figures).forEach((value, i) => write(list.children[i].lastChild, value));
 }
 
+/** mayEndTransaction reports whether the leader has failed. In a demo, any node may have had the editor's session. */
+const mayEndTransaction = (before, now) =>
+  Object.keys(now.lost).some((id) => !before.lost[id] && (demo.isDemo() || leader(before)?.id === Number(id)));
+
 /** follow opens the view and reads the stream, and connects again after an error. A bound user has no stream. */
 async function follow() {
   for (let identified = false; ; ) {
@@ -85,13 +89,16 @@ async function follow() {
           problems.follow(connection.signal, draw);
           document.body.classList.remove("offline");
         }
+        const before = states.current;
         states.receive(message);
+        if (before && mayEndTransaction(before, states.current)) sql.doubt();
         endFirstWait();
         draw();
         if (demo.isDemo()) demo.advance();
       });
     } catch (error) {
       endFirstWait();
+      if (connection) sql.doubt();
       connection?.abort();
       connection = undefined;
       if (error instanceof Refused && (error.status === 401 || error.status === 403)) return account.ask(error.message);
@@ -108,7 +115,8 @@ async function follow() {
 
 /** navigate shows the view that the address names: none, #sql, #activity, #data or #data/TABLE. */
 async function navigate() {
-  const [, view = databases.isBound() ? "sql" : "overview", table] = location.hash.match(/^#(sql|data|activity)(?:\/(.*))?$/) ?? [];
+  const [, named = "overview", table] = location.hash.match(/^#(sql|data|activity)(?:\/(.*))?$/) ?? [];
+  const view = databases.isBound() && named !== "data" ? "sql" : named;
   document.body.dataset.view = view;
   switches.showIn(view);
   for (const link of byId("views").children) set(link, { "aria-current": link.hash === `#${view}` && "page" });
@@ -121,6 +129,7 @@ async function navigate() {
 }
 addEventListener("hashchange", navigate);
 addEventListener("newdatabase", navigate);
+byId("level").addEventListener("change", () => document.body.dataset.view === "data" && navigate());
 
 async function begin() {
   if (!token()) {
@@ -141,6 +150,6 @@ events.start(states, draw);
 sql.start({ state: () => states.current, replay: (path) => drawn && picture.trace(path, states.current) });
 let refused;
 await demo.login().catch((error) => (refused = error.message));
-if (demo.isDemo()) demo.start(states, sql.type);
+if (demo.isDemo()) await demo.start(states, sql.type);
 if (refused) account.ask(refused);
 else begin();

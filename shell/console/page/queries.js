@@ -112,8 +112,20 @@ export function page(selection, { after, backward, skip = 0 }, limit) {
 export const all = (selection) => statement((bind) =>
   `SELECT t.* FROM ${quote(selection.table.name)} t${where(conditions(selection, bind))}${orderBy(order(selection))}`);
 
-/** @param {Selection} selection */
-export const count = (selection) => statement((bind) => `SELECT count(*) FROM ${quote(selection.table.name)} t${where(conditions(selection, bind))}`);
+/**
+ * count selects the number of rows of a selection. If the place has values, the number of rows beyond them follows.
+ * @param {Selection} selection @param {Place} place
+ */
+export function count(selection, { after, backward }) {
+  const { table } = selection, terms = backward ? reversed(order(selection)) : order(selection);
+  return statement((bind) => {
+    const chosen = conditions(selection, bind);
+    const select = (/** @type {string[]} */ range) =>
+      `(SELECT count(*) FROM ${quote(table.name)} t${where([...chosen, ...range])})`;
+    const beyond = after ? ranges(terms, terms.length - table.key.length, after, bind).map(select) : [];
+    return `SELECT ${select([])}, ${["0", ...beyond].join(" + ")}`;
+  });
+}
 
 /** @param {Table} table @param {Value[]} key @param {Bind} bind */
 const identify = (table, key, bind) => table.key.map((t, i) => `${quote(t.name)} = ${bind(key[i])}${t.collation === "BINARY" && key[i].type !== "text" ? "" : collate(t)}`);

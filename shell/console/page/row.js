@@ -74,8 +74,16 @@ class Form {
       event.preventDefault();
       if (!this.#save.disabled) this.#execute();
     };
+    const onkeydown = (/** @type {KeyboardEvent} */ event) => {
+      if (event.key !== "Enter" || event.isComposing) return;
+      if (event.ctrlKey || event.metaKey) return submit(event);
+      const { target } = event;
+      if (event.shiftKey || !(target instanceof HTMLTextAreaElement) || target.value.includes("\n")) return;
+      event.preventDefault();
+      if (!this.#deleting && !event.repeat) submit(event); // the key that has opened the form may still be down
+    };
     this.dialog = html("dialog", { id: "row", "aria-labelledby": "row-title", oncancel: (/** @type {Event} */ event) => this.guard(event) },
-      html("form", { onsubmit: submit, onkeydown: (/** @type {KeyboardEvent} */ event) => event.key === "Enter" && (event.ctrlKey || event.metaKey) && submit(event) },
+      html("form", { onsubmit: submit, onkeydown },
         html("h2", { id: "row-title" }, `${key ? "Row of" : "New row in"} ${table.name}`), this.#list, this.#statement, this.#notice, this.#question,
         html("div", { class: "tools" }, mayWrite && this.#save, this.#close, mayWrite && key && this.#delete)));
   }
@@ -130,7 +138,8 @@ class Form {
 
   /** #summary describes the statement of the form in one sentence. */
   #summary() {
-    const values = this.#fields.filter((field) => field.changed).map((field) => `${field.column.name} = ${literal(field.value())}`).join(", ");
+    const values = this.#fields.filter((field) => field.changed).map((field) => `${field.column.name} = ${literal(field.value())}`)
+      .join(", ").replace(/\r\n|[\r\n]/g, "↵");
     return this.#deleting ? "Statement: delete this row" : this.#key ? `Statement: set ${values}` : `Statement: add a row with ${values || "the defaults"}`;
   }
 

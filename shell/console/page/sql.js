@@ -3,6 +3,7 @@
 import { database, request } from "./api.js";
 import { isBound } from "./databases.js";
 import { byId, count, duration, fill, html, set, tableLink, write } from "./dom.js";
+import { regain } from "./focus.js";
 import * as history from "./history.js";
 import { keep, kept } from "./kept.js";
 import { view } from "./path.js";
@@ -18,10 +19,13 @@ const common = "select from where insert into values update set delete create ta
 const maxRows = 10000; // of a query. The rows of other statements are all read, because they cannot be executed again.
 const maxUndone = 20_000; // characters that replace can insert as an edit, which takes long for many lines
 const badges = { none: "", open: "transaction open", failed: "transaction failed: run ROLLBACK" };
+const control = /^(begin|commit|end|rollback|savepoint|release)\b/i;
 
 const text = /** @type {HTMLTextAreaElement} */ (byId("text"));
 const results = byId("results");
 let running = null; // the AbortController of the running request
+let pressed = null; // the button that had the focus when it was disabled
+let inDoubt = false; // a node has failed since the last statement of the open transaction
 let names = []; // of tables and columns
 let options; // {state: the current state, replay: shows the way of a write}
 
@@ -47,7 +51,13 @@ export async function run(sql = chosen(), explain = false) {
   try {
     for (const { sql } of statements) {
       begun++;
-      const text = explain ? `explain query plan ${sql}` : sql, reads = isQuery(text);
+      const explained = sql.replace(/^explain\s+(query\s+plan\s+)?/i, "");
+      if (explain && control.test(explained)) {
+        results.append(plan({ rows: [] }));
+        continue;
+      }
+      const text = explain ? `explain query plan ${explained}` : sql, reads = isQuery(text);
+      inDoubt = false;
       const readOnly = reads || explain || isReadOnly();
       const limit = reads ? maxRows : Infinity;
       const result = await session().execute(text, { level: level(), readOnly, signal: running.signal, limit });
@@ -99,11 +109,18 @@ async function again(sql, order, given) {
 
 /** showSession shows the state of the transaction, and keeps the session for a reload. */
 function showSession() {
-  const badge = badges[session().transaction];
+  const { transaction } = session();
+  const badge = inDoubt && transaction === "open" ? "transaction may be lost: a node has failed" : badges[transaction];
   write(byId("open"), badge);
   byId("open").hidden = !badge;
   byId("database").disabled = Boolean(running || badge);
   save();
+}
+
+/** doubt tells that a failure may have ended the open transaction. Only its next statement can find out. */
+export function doubt() {
+  inDoubt = session().transaction === "open";
+  if (inDoubt) showSession();
 }
 
 /** showClock shows below the results for how long the statements have been running, until the returned function is called. */
@@ -141,10 +158,15 @@ async function showPath({ index, began }) {
 }
 
 function busy(on) {
+  const focused = document.activeElement;
+  if (focused.matches("#run, #explain, #stop")) pressed ??= focused.id === "stop" ? byId("run") : focused;
   byId("run").disabled = byId("explain").disabled = on;
   byId("stop").disabled = !on;
   byId("database").disabled = on || !byId("open").hidden; // statements and transactions stay in their database
   set(results, { "aria-busy": on });
+  if (on || !pressed) return;
+  regain(pressed);
+  pressed = null;
 }
 
 /** tables reads the names for completions, and shows a link to each table. */

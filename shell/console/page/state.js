@@ -6,6 +6,7 @@ const keptTime = 5 * 60 * 1000;
 export class States {
   all = [];
   events = [];
+  #isPartitioned = false;
 
   get current() {
     return this.all.at(-1);
@@ -20,10 +21,23 @@ export class States {
       this.all.push(...known);
       return;
     }
+    const before = this.current;
     this.#add(message);
     if (message.full) this.events = [];
+    if (before) this.#notePartition(before, this.current);
     if (message.events) this.events = [...this.events, ...message.events].sort((a, b) => a.at - b.at).slice(-500);
     while (this.all.length > 1 && this.current.t - this.all[0].t > keptTime) this.all.shift();
+  }
+
+  /** #notePartition tells of the end of a partition, which no single node knows. A node that starts or stops is none. */
+  #notePartition(before, now) {
+    const [old, present] = [before, now].map(groups), isSplit = (group) => Object.values(group).includes(1);
+    const sameNodes = String(Object.keys(old)) === String(Object.keys(present));
+    if (this.#isPartitioned && sameNodes && !isSplit(present)) {
+      const text = "The partition has healed: all running nodes reach each other.";
+      this.events = [...this.events, { at: now.t, node: 0, kind: "note", text }];
+    }
+    this.#isPartitioned = isSplit(present) && (this.#isPartitioned || (sameNodes && !isSplit(old)));
   }
 
   #add(frame) {
