@@ -33,6 +33,9 @@ func TestExamples(t *testing.T) {
 		if command == nil {
 			t.Fatalf("the manual contains an example in %s, which this test cannot execute", language)
 		}
+		if language != "js" && language != "ts" && !strings.Contains(block[2], "Idempotency-Key") {
+			t.Errorf("the example in %s writes over plain HTTP without a key, so a resend would write twice", language)
+		}
 		url, err := nodes[i%len(nodes)].URL()
 		if err != nil {
 			t.Fatal(err)

@@ -49,6 +49,7 @@ func TestProxies(t *testing.T) {
 			long := "/db/query?q=select+length('" + strings.Repeat("x", 100_000) + "')+n"
 			p.expect(p.read(long, ""), "[[100000]]")
 
+			p.resend()
 			p.survive("killed", (*Process).Kill).Start()
 			p.survive("frozen", func(n *Process) { harness.Must(t, n.run.Signal(syscall.SIGSTOP)) })
 		})
@@ -143,7 +144,8 @@ func (p *proxied) haproxy() {
 }
 
 func (p *proxied) haproxyConfig() string {
-	return p.shipped("haproxy.cfg", "bind :443", "bind "+p.address, "user haproxy", "", "group haproxy", "")
+	return p.shipped("haproxy.cfg", "bind :443", "bind "+p.address, "user haproxy", "", "group haproxy", "",
+		"abns@rsqld", "abns@"+rand.Text()) // several tests run at once
 }
 
 // nginx starts nginx, with pairs of texts replaced in its configuration.
