@@ -23,14 +23,18 @@ async function run(db, ...texts) {
  */
 const rebuild = (version, isRemote) => ({
   async up(db) {
-    if (!isRemote) await run(db, "PRAGMA foreign_keys=off");
-    else if (version === 2) {
+    if (isRemote && version === 2) {
       await assert.rejects(run(db, "PRAGMA foreign_keys=off"), /no write follows/);
       await assert.rejects(run(db, ...migration(version)), /have lost their parents/);
       await run(db, "DROP TABLE rebuilt");
     }
+    // This is the form of docs/clients.md, which is the same for a file and the cluster.
+    const unlessRefused = (/** @type {Error} */ error) => {
+      if (!error.message.includes("no write follows")) throw error;
+    };
+    await run(db, "PRAGMA foreign_keys=off").catch(unlessRefused);
     await db.transaction().execute((tx) => run(tx, ...migration(version)));
-    await run(db, "PRAGMA foreign_keys=on");
+    await run(db, "PRAGMA foreign_keys=on").catch(unlessRefused);
   },
 });
 
