@@ -80,7 +80,8 @@ func TestSignInOutlastsEscape(t *testing.T) {
 	b.do(chromedp.Navigate(n.url))
 	const isOpen = `document.querySelector("#login").open`
 	b.until(isOpen)
-	evaluate[bool](b, `document.querySelector("#login").addEventListener("close", () => (window.wasClosed = true)), true`)
+	evaluate[bool](b, `document.querySelector("#login")
+		.addEventListener("close", () => (window.wasClosed = true)), true`)
 	b.do(chromedp.KeyEvent(kb.Escape + kb.Escape))
 	b.until("window.wasClosed && " + isOpen)
 	b.enter("#token", 0, n.token("read"))
@@ -112,8 +113,8 @@ func TestExplainScripts(t *testing.T) {
 	n.sql("create table t(a)")
 	b := n.signIn("write")
 	for _, sql := range []string{
-		"begin; select * from t; commit", "savepoint s; select * from t; release s", "EXPLAIN QUERY PLAN select * from t",
-		"explain\nselect * from t",
+		"begin; select * from t; commit", "savepoint s; select * from t; release s",
+		"EXPLAIN QUERY PLAN select * from t", "explain\nselect * from t",
 	} {
 		b.enter("#text", 0, sql)
 		b.click("#explain")

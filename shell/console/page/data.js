@@ -19,7 +19,10 @@ const maxCounted = 10_000;
 let open;
 let turn = 0; // the answers of earlier calls of show are dropped
 
-/** show shows the table with a name, or else the one from before, or the first. Each table keeps its filters and its page. @param {string} [name] */
+/**
+ * show shows the table with a name, or else the one from before, or the first. Each table keeps its filters and page.
+ * @param {string} [name]
+ */
 export async function show(name) {
   const own = ++turn, place = byId("table"), memory = `table/${database()}`;
   if (place.dataset.database !== database()) {

@@ -89,7 +89,8 @@ export class Grid {
       const input = html("input", {
         type: "search", size: 1, placeholder: "filter", title: filterHelp, "aria-label": `Filter ${column.name}`, autocapitalize: "off", spellcheck: "false",
         value: this.#selection.filters.get(column), oninput: () => this.#filter(column, input.value.trim()),
-        onfocus: () => input.scrollIntoView({ block: "nearest", inline: "nearest" }), // a browser is content with a part
+        // A browser does not scroll to a field of which a part is visible.
+        onfocus: () => input.scrollIntoView({ block: "nearest", inline: "nearest" }),
       });
       return html("td", {}, input);
     });

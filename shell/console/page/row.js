@@ -138,8 +138,8 @@ class Form {
 
   /** #summary describes the statement of the form in one sentence. */
   #summary() {
-    const values = this.#fields.filter((field) => field.changed).map((field) => `${field.column.name} = ${literal(field.value())}`)
-      .join(", ").replace(/\r\n|[\r\n]/g, "↵");
+    const values = this.#fields.filter((field) => field.changed)
+      .map((field) => `${field.column.name} = ${literal(field.value())}`).join(", ").replace(/\r\n|[\r\n]/g, "↵");
     return this.#deleting ? "Statement: delete this row" : this.#key ? `Statement: set ${values}` : `Statement: add a row with ${values || "the defaults"}`;
   }
 

@@ -29,7 +29,7 @@ export class States {
     while (this.all.length > 1 && this.current.t - this.all[0].t > keptTime) this.all.shift();
   }
 
-  /** #notePartition tells of the end of a partition, which no single node knows. A node that starts or stops is none. */
+  /** #notePartition tells of the end of a partition, which no single node knows. A restart is no partition. */
   #notePartition(before, now) {
     const [old, present] = [before, now].map(groups), isSplit = (group) => Object.values(group).includes(1);
     const sameNodes = String(Object.keys(old)) === String(Object.keys(present));

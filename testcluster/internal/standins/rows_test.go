@@ -45,15 +45,16 @@ func TestScanReportsLostRows(t *testing.T) {
 	}
 
 	const series = " FROM generate_series(1, 100000)"
-	if scanned, failures, err := scanAll("SELECT value, 0"+series, func() {}); scanned != 100_000 || failures != nil || err != nil {
+	scanned, failures, err := scanAll("SELECT value, 0"+series, func() {})
+	if scanned != 100_000 || failures != nil || err != nil {
 		t.Errorf("a whole result has %d rows: %v, %v", scanned, failures, err)
 	}
-	_, failures, err := scanAll("SELECT value, abs(-9223372036854775807 - (value > 90000))"+series, func() {})
+	_, failures, err = scanAll("SELECT value, abs(-9223372036854775807 - (value > 90000))"+series, func() {})
 	if failures != nil || err == nil || !strings.Contains(err.Error(), "integer overflow") {
 		t.Errorf("an error of the SQL must end the rows as on a file: %v, %v", failures, err)
 	}
 	// No memory would hold this result, so its first row also proves that Query does not receive all of it.
-	scanned, failures, err := scanAll("SELECT value, zeroblob(1000) FROM generate_series(1, 1000000000)", stop)
+	scanned, failures, err = scanAll("SELECT value, zeroblob(1000) FROM generate_series(1, 1000000000)", stop)
 	if len(failures) != 1 || err == nil || !errors.Is(failures[0], err) {
 		t.Errorf("after %d rows and the loss of the node, Scan returns %v, and Err %v", scanned, failures, err)
 	}

@@ -61,8 +61,8 @@ type answer struct {
 	body   string
 }
 
-// send sends a request to a node. A body that is not JSON is sent as text. Redirects are not followed. headers are pairs
-// of a name and a value.
+// send sends a request to a node. A body that is not JSON is sent as text. Redirects are not followed.
+// headers are pairs of a name and a value.
 func send(t testing.TB, api site, method, path, body string, headers ...string) answer {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), method, "http://"+api.address+path, strings.NewReader(body))

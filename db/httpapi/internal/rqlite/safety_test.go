@@ -35,8 +35,9 @@ func TestErrorFormats(t *testing.T) {
 				`{"results":[{"error_v2":{"message":"no such table: bar","sqlite":{"code":1,"extended_code":1}}}]}`},
 			{"POST", "/db/load?errors=v2", "INSERT INTO account VALUES(-1)", 200, `{"results":[{` + v2 + `}]}`},
 			// An error of the whole request is also that of a result, and has no code of SQLite.
-			{"POST", "/db/request?errors=v2", `["BEGIN"]`, 200, `{"results":[{},{"error_v2":{"message":"the request began ` +
-				`a transaction and did not end it; it was rolled back: use the parameter transaction"}}],"error":"the `},
+			{"POST", "/db/request?errors=v2", `["BEGIN"]`, 200, `{"results":[{},{"error_v2":{"message":` +
+				`"the request began a transaction and did not end it; ` +
+				`it was rolled back: use the parameter transaction"}}],"error":"the `},
 		})
 		late := send(t, sites[1], "POST", "/db/query?errors=v2",
 			`["SELECT abs(-9223372036854775807 - (value > 90000)) FROM generate_series(1, 100000)"]`)
@@ -65,8 +66,9 @@ func TestHexArgument(t *testing.T) {
 			body := fmt.Sprintf(`[["SELECT ? AS v", "%s"]]`, text)
 			steps = append(steps, step{"POST", "/db/query", body, 200, fmt.Sprintf(texts, text)})
 		}
+		const advised = `[["SELECT CAST(? AS TEXT) AS v", [88, 39, 39]]]`
 		run(t, sites[1], append(steps, scalar("SELECT count(*) FROM t", "integer", "1"),
-			step{"POST", "/db/query", `[["SELECT CAST(? AS TEXT) AS v", [88, 39, 39]]]`, 200, fmt.Sprintf(texts, "X''")}))
+			step{"POST", "/db/query", advised, 200, fmt.Sprintf(texts, "X''")}))
 	})
 }
 
@@ -110,7 +112,8 @@ func TestIdempotencyKey(t *testing.T) {
 			run(t, sites[1], []step{scalar("SELECT count(*) FROM t", "integer", fmt.Sprint(total))})
 		}
 		for key, want := range map[string]string{"key 0": "used for another request", strings.Repeat("k", 513): "512"} {
-			if got := send(t, sites[1], "POST", "/db/execute", `["DELETE FROM t"]`, header, key); !strings.Contains(got.body, want) {
+			got := send(t, sites[1], "POST", "/db/execute", `["DELETE FROM t"]`, header, key)
+			if !strings.Contains(got.body, want) {
 				t.Errorf("the key %.10q: %s", key, got.body)
 			}
 		}
