@@ -223,6 +223,11 @@ func TestProxyOutage(t *testing.T) {
 		for _, n := range c.Nodes() {
 			n.Kill()
 		}
+		// The open transaction keeps the index that the proxy has seen.
+		unchecked := a.send("POST", "/v3/pipeline", pipelineOf("", "pragma foreign_keys=on"), "X-Rsqld-Index", "1")
+		if index := unchecked.Header().Get("X-Rsqld-Index"); index != "1" {
+			c.Errorf("the proxy answers with the index %s, although no node has checked that of the request", index)
+		}
 		a.fails("NO_QUORUM", "insert into t values(2)")
 		a.must("rollback")
 		time.Sleep(3 * time.Minute)
@@ -233,10 +238,6 @@ func TestProxyOutage(t *testing.T) {
 			if w.Code != http.StatusOK || !strings.Contains(w.Body.String(), `"results":[{"error":`) {
 				c.Errorf("%s: %d %s", path, w.Code, w.Body)
 			}
-		}
-		unchecked := a.send("POST", "/v3/pipeline", pipelineOf("", "pragma foreign_keys=on"), "X-Rsqld-Index", "1")
-		if index := unchecked.Header().Get("X-Rsqld-Index"); index != "1" {
-			c.Errorf("the proxy answers with the index %s, although no node has checked that of the request", index)
 		}
 		fresh := &application{t: c.T, api: a.api, token: a.token}
 		fresh.fails("NO_QUORUM", "pragma foreign_keys=off")
