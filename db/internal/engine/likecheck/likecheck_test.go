@@ -63,7 +63,7 @@ func TestConflicts(t *testing.T) {
 		table + ", g as (a like 'k%') unique)":                                     "an index disagrees",
 		table + ", g text collate nocase as (iif(a like 'k%', 'A', 'a')) stored)":  `the stored column "g"`,
 		table + ", g as (a like 'k%'))":                                            "",
-		table + ", check ((a like 'k%') >= 0)); create index i on t(a)":              "",
+		table + ", check ((a like 'k%') >= 0)); create index i on t(a)":            "",
 		table + "); create index i on t(id) where cast(a as text) not like 'k%'":   "",
 		table + "); create index i on t(id) where lower(a) like 'k%' or a like ''": "",
 	} {
