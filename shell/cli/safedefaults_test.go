@@ -14,11 +14,17 @@ import (
 	"github.com/rsqld/rsqld/testcluster/machine"
 )
 
-// Beside named databases, no reader or writer gets all of them without asking for that.
+// No reader or writer gets all databases without asking for that, nor default by mistake beside named ones.
 func TestUserNeedsDatabase(t *testing.T) {
 	o := newOperator(t, 0)
-	o.must("user add early")
-	o.must("database create shop")
+	early, all := o.token("user add early"), o.token("user add app --database *")
+	o.must("user add probe --role monitor")
+	o.fails("user set probe --role write", 1, "remove it and add it again")
+	o.withDatabases("default", "shop")
+	o.prints("sql"+early+readName, "default\n")
+	o.prints("sql"+all+readName, "default\n")
+	o.prints("sql --database shop"+all+readName, "shop\n")
+	o.fails("sql --database shop"+early+readName, 2, "may use only")
 	certificate := filepath.Join(t.TempDir(), "ann.pem")
 	for _, line := range []string{"user add ann", "user add ann --role read", "user add ann -o " + certificate,
 		`sql -c ".user add ann"`} {
@@ -30,7 +36,7 @@ func TestUserNeedsDatabase(t *testing.T) {
 	o.must(`sql --database shop -c ".user add ed database=*"`)
 	o.must("user token early")
 	o.fails("user set di --role write", 1, "remove it and add it again")
-	o.fails(`sql -c ".user set di --role read"`, 1, "needs the option database")
+	o.fails(`sql -c ".user set di --role read"`, 1, "with the option database")
 	o.must("user set early --role read")
 	o.must("user set di --role admin")
 }
