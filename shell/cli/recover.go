@@ -97,6 +97,7 @@ func (e *Environment) printNextSteps(done offline.Recovered, dir, address string
 	}
 	fmt.Fprintf(e.Stdout, "start it:       rsqld --data %s --listen %s\n", dir, address)
 	fmt.Fprintln(e.Stdout, "                with its other flags, such as --archive and --join-secret")
+	fmt.Fprintln(e.Stdout, "                in a drill on a copy: at another address, and without --archive")
 	fmt.Fprintf(e.Stdout, "then add nodes: rsqld token, and rsqld --join %s with empty data directories\n", address)
 }
 
