@@ -169,11 +169,14 @@ func TestRedirectToRegion(t *testing.T) {
 			return refuse(w, http.StatusForbidden, "AccessDenied")
 		case !strings.Contains(r.Header.Get("Authorization"), "/eu-west-1/"):
 			w.Header().Set("X-Amz-Bucket-Region", "eu-west-1")
+			if strings.Contains(r.Header.Get("Authorization"), "/eu-south-1/") { // an opt-in region
+				return refuse(w, http.StatusBadRequest, "IllegalLocationConstraintException")
+			}
 			return refuse(w, http.StatusMovedPermanently, "PermanentRedirect")
 		}
 		return false
 	})
-	for _, region := range []string{"", "us-east-2"} {
+	for _, region := range []string{"", "us-east-2", "eu-south-1"} {
 		setenv(t, "REGION="+region)
 		putErr := s.open(Options{}).Put(t.Context(), "a", []byte("content"))
 		content, getErr := s.open(Options{}).Get(t.Context(), "a")
