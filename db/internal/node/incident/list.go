@@ -80,9 +80,8 @@ func (l *List) Record(e Event) (isAcknowledged bool) {
 			}
 		}
 	}
-	sum := sha256.Sum256([]byte(e.Kind.name + " " + e.Key))
 	in := control.Incident{
-		ID: hex.EncodeToString(sum[:4]), Kind: e.Kind.name, Time: cmp.Or(e.Time, l.now()).UTC().Truncate(time.Second),
+		ID: idOf(e.Kind, e.Key), Kind: e.Kind.name, Time: cmp.Or(e.Time, l.now()).UTC().Truncate(time.Second),
 		Node: e.Node, Text: e.Text, Remedy: e.Remedy, Check: string(e.Kind.check), MayHaveLostData: e.Kind.mayLoseData,
 	}
 	if i := indexOf(l.all, in.ID); i >= 0 {
@@ -93,6 +92,25 @@ func (l *List) Record(e Event) (isAcknowledged bool) {
 			"id", in.ID, "kind", in.Kind, "name", in.Node, "text", in.Text, "remedy", in.Remedy)
 	}
 	return false
+}
+
+func idOf(kind Kind, key string) string {
+	sum := sha256.Sum256([]byte(kind.name + " " + key))
+	return hex.EncodeToString(sum[:4])
+}
+
+// DialledFounder is the Key of the incident OtherCluster of a founder that the members of another cluster dial.
+const DialledFounder = "dialled founder"
+
+// Warning returns the warning of an event, if that was recorded and is a warning now.
+func (l *List) Warning(kind Kind, key string) (control.Warning, bool) {
+	id := idOf(kind, key)
+	for _, w := range l.Warnings() {
+		if w.Incident == id {
+			return w, true
+		}
+	}
+	return control.Warning{}, false
 }
 
 // Merge adds what the list of another member has.

@@ -10,6 +10,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/system"
 	"github.com/rsqld/rsqld/db/internal/node/cluster"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
+	"github.com/rsqld/rsqld/db/internal/node/incident"
 	"github.com/rsqld/rsqld/db/internal/node/store"
 	"github.com/rsqld/rsqld/raft"
 	"github.com/rsqld/rsqld/transport"
@@ -60,13 +61,17 @@ const stopping = "this node is stopping"
 
 // CheckReady returns an error unless this node has applied the recently committed entries, its log and its disk have
 // space and do not hang, its clock is right, it knows a leader, its cluster accepts writes, it has its vote, its
-// replication is not stuck, and it is not stopping. If its data are older than lag, it tries to catch up, at most for wait.
+// replication is not stuck, its cluster has not taken the place of another one, and it is not stopping. If its data are
+// older than lag, it tries to catch up, at most for wait.
 func (rp *Reporter) CheckReady(ctx context.Context, lag, wait time.Duration) *fault.Error {
 	notReady := func(format string, args ...any) *fault.Error {
 		return &fault.Error{Class: sqlpb.Class_CLASS_STALE, Message: "not ready: " + fmt.Sprintf(format, args...)}
 	}
 	if rp.cluster.IsStopping() {
 		return notReady(stopping)
+	}
+	if w, warns := rp.incidents.Warning(incident.OtherCluster, incident.DialledFounder); warns {
+		return notReady("%s %s: %s", w.Node, w.Text, w.Remedy)
 	}
 	if hang := rp.cluster.DiskHang(); hang != "" && rp.cluster.Yields() {
 		return notReady("%s", hang)
