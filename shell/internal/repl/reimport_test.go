@@ -90,6 +90,12 @@ func TestReimport(t *testing.T) {
 		}
 		text := exportedText(t, mode, columns, rows)
 		said, err := importText(t, c, text, "")
+		if mode == "jsonl" && len(rows) == 0 { // nothing tells this export from a failed download
+			if err == nil || !strings.Contains(said, "is empty") {
+				t.Errorf("seed %d: an empty input gives %v\n%s", seed, err, said)
+			}
+			continue
+		}
 		if all++; err != nil && strings.Contains(said, "may be separate: use --no-quotes or --quotes") {
 			refused++ // each line of a text has the shape of a row
 			said, err = importText(t, c, text, "--quotes")

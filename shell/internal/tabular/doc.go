@@ -83,8 +83,8 @@
 //
 //   - Like 1,234: as the other columns show, and an error if they do not.
 //   - Like 1.234: an error if another column has decimal commas. A decimal point if another column shows one, if all
-//     numbers have this form and no semicolons separate them, or in a column for fractions in an export. Otherwise an
-//     error.
+//     numbers have this form, no semicolons separate them and the column is not INTEGER, or in a column for fractions
+//     in an export. Otherwise an error.
 //
 // # JSON
 //
