@@ -51,6 +51,11 @@ func TestEditor(t *testing.T) {
 	b.run("commit; select iif(b.rowid < 5, a.name, abs(-9223372036854775803 - b.rowid)) from users b cross join users a")
 	b.click("#results [data-format=csv]")
 	b.shows("#results .export", "Nothing was exported: integer overflow")
+	b.run("select cast(x'4bf66c6e' as text) as city")
+	b.click("#results [data-format=json]")
+	b.shows("#results .export", "Nothing was exported: column city of row 1 has text that is not UTF-8")
+	b.run("select 1 as n, 'x;=1;' || char(10) || ' @a' as t")
+	b.expect("the inner formulas", b.export("#results", "csv"), "\ufeffn,t\r\n1,\"x;'=1;\n' @a\"\r\n")
 }
 
 func TestEditorStopsAtError(t *testing.T) {

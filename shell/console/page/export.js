@@ -14,6 +14,8 @@ import { hexOf, show } from "./value.js";
 
 /** formula matches the texts that a spreadsheet computes, also after white space, as in the shell's mode excel. */
 const formula = /^[\t\r]|^[\s\p{Z}\p{C}]*[=+\-@＝＋－＠]/u;
+/** innerFormula matches the place before a formula at which a spreadsheet that does not split at commas begins a cell. */
+const innerFormula = /[;\t\r\n](?=(?:["\p{Z}]|[^\P{C}\t\r\n])*[=+\-@＝＋－＠])/gu;
 /** code matches the texts that a spreadsheet turns into a number with other digits. */
 const code = /^ *(0\d+([.,]\d*)?|\d*[.,]\d*0|\d[\d.,]*[eE][+-]?\d+|[\d.,]{12,}) *$/;
 
@@ -23,6 +25,7 @@ const code = /^ *(0\d+([.,]\d*)?|\d*[.,]\d*0|\d[\d.,]*[eE][+-]?\d+|[\d.,]{12,}) 
  */
 function csvText(text) {
   if (formula.test(text) || code.test(text)) text = `'${text}`;
+  text = text.replace(innerFormula, "$&'");
   return /^$|^X'([\da-fA-F]{2})*'$|[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }
 
@@ -69,6 +72,8 @@ async function collect(format, source, signal, progress) {
   let keys;
   let rest = "", rows = 0;
   const columns = await source((row, columns) => {
+    const lossy = row.findIndex((v) => "lossy" in v);
+    if (lossy >= 0) throw new Error(`column ${columns[lossy]} of row ${rows + 1} has text that is not UTF-8: select it with CAST(… AS BLOB)`);
     rest += format.row(row, (keys ??= distinct(columns)), rows++ === 0);
     if (rest.length < partLength) return;
     parts.push(new Blob([rest]));

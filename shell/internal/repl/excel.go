@@ -31,6 +31,14 @@ const excelDigits = 15
 var excelChanges = regexp.MustCompile(`^[\t\r]|^[\s\pZ\pC]*[=+\-@＝＋－＠]|` +
 	`^ *(0\d+([.,]\d*)?|\d*[.,]\d*0|\d[\d.,]*[eE][+-]?\d+|[\d.,]{12,}) *$`)
 
+// formulaAfter matches a formula after one of the separators. A spreadsheet that expects another separator than the file
+// has ignores the quotation marks in the middle of a line, and so begins a cell there.
+func formulaAfter(separators string) *regexp.Regexp {
+	return regexp.MustCompile(`([` + separators + `\t\r\n])((?:["\pZ]|[^\PC\t\r\n])*[=+\-@＝＋－＠])`)
+}
+
+var innerFormula, innerFormulaWithCommas = formulaAfter(";"), formulaAfter(";,")
+
 // excelField puts an apostrophe before a value that a spreadsheet would change. It also quotes the separators of other
 // countries.
 func (l layout) excelField(v any, null string) string {
@@ -43,6 +51,11 @@ func (l layout) excelField(v any, null string) string {
 		if excelChanges.MatchString(v) {
 			v = "'" + v
 		}
+		inner := innerFormula
+		if l.separator != "" && l.separator != "," {
+			inner = innerFormulaWithCommas
+		}
+		v = inner.ReplaceAllString(v, "$1'$2")
 		if strings.ContainsAny(v, ";\t") {
 			return csvQuoted(v)
 		}

@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"encoding/csv"
 	"strings"
 	"testing"
 
@@ -9,7 +10,7 @@ import (
 
 func TestExcel(t *testing.T) {
 	const (
-		guarded = "'=a,b\n'=1+1,-1\n'+49,-1.5\n'-x,\n'@SUM(A1),\"\"\n\"'\t=1\",\"'\r=1\"\n\"a;=1\",X'3D31'\n\"'=\"\"é\"\"\",a-b\n"
+		guarded = "'=a,b\n'=1+1,-1\n'+49,-1.5\n'-x,\n'@SUM(A1),\"\"\n\"'\t'=1\",\"'\r'=1\"\n\"a;'=1\",X'3D31'\n\"'=\"\"é\"\"\",a-b\n"
 		exact   = "=a,b\n=1+1,-1\n+49,-1.5\n-x,\n@SUM(A1),\"\"\n\t=1,\"\r=1\"\na;=1,X'3D31'\n\"=\"\"é\"\"\",a-b\n"
 	)
 	client := newFake()
@@ -36,6 +37,30 @@ func TestExcelKeepsDigits(t *testing.T) {
 		field := layout{}.excelField(value, "")
 		if strings.HasPrefix(strings.TrimPrefix(field, `"`), "'") != guarded {
 			t.Errorf("%#v is written as %s", value, field)
+		}
+	}
+}
+
+// TestExcelWithOtherSeparator proves that no cell is a formula if the spreadsheet splits the lines elsewhere.
+func TestExcelWithOtherSeparator(t *testing.T) {
+	for _, text := range []string{"x;=1+1;", "x\n=1", "x\t+1", "x; \n @a", "x;;=1;-2", "x,=1"} {
+		for _, written := range []string{",", ";"} {
+			for _, expected := range ",;\t" {
+				line := "a" + written + layout{separator: written}.excelField(text, "") + "\n"
+				reader := csv.NewReader(strings.NewReader(line))
+				reader.Comma, reader.LazyQuotes, reader.FieldsPerRecord = expected, true, -1
+				records, err := reader.ReadAll()
+				if err != nil {
+					t.Fatal(err)
+				}
+				for _, record := range records {
+					for _, cell := range record {
+						if strings.IndexAny(strings.TrimSpace(cell), "=+-@") == 0 {
+							t.Errorf("%q split at %q has the cell %q", line, expected, cell)
+						}
+					}
+				}
+			}
 		}
 	}
 }

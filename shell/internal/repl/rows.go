@@ -90,50 +90,6 @@ var blobForm = regexp.MustCompile(`^X'([[:xdigit:]]{2})*'$`)
 
 func csvQuoted(field string) string { return `"` + strings.ReplaceAll(field, `"`, `""`) + `"` }
 
-// jsonRows renders the modes json, one array of objects for each result, and jsonl, one object for each line.
-type jsonRows struct {
-	w     *bufio.Writer
-	array bool
-	names [][]byte // each with its colon
-	rows  int
-	line  []byte
-}
-
-func (r *jsonRows) begin(columns []driver.Column) {
-	for _, column := range columns {
-		r.names = append(r.names, append(appendJSONString(nil, column.Name), ':'))
-	}
-	if r.array {
-		r.w.WriteByte('[')
-	}
-}
-
-func (r *jsonRows) row(values []any) {
-	r.line = r.line[:0]
-	if r.array && r.rows > 0 {
-		r.line = append(r.line, ",\n"...)
-	}
-	r.rows++
-	r.line = append(r.line, '{')
-	for i, v := range values {
-		if i > 0 {
-			r.line = append(r.line, ',')
-		}
-		r.line = appendJSON(append(r.line, r.names[i]...), v)
-	}
-	r.line = append(r.line, '}')
-	if !r.array {
-		r.line = append(r.line, '\n')
-	}
-	r.w.Write(r.line)
-}
-
-func (r *jsonRows) end() {
-	if r.array {
-		r.w.WriteString("]\n")
-	}
-}
-
 // lineRows renders the mode line: one value for each line with aligned names, and an empty line between rows.
 type lineRows struct {
 	layout
