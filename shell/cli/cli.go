@@ -157,6 +157,11 @@ func (e *Environment) run(c command, args []string) error {
 	if err := restrictFlags(c, flags, args); err != nil {
 		return err
 	}
+	if c.name == "start" && e.Environ != nil {
+		if err := refuseArchiveVariables(flags, e.Environ()); err != nil {
+			return err
+		}
+	}
 	visible := visibleSecrets(flags)
 	if err := fillFlags(flags, e.LookupEnv, c.config); err != nil {
 		return err
