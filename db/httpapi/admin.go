@@ -124,7 +124,8 @@ func (a *API) forCluster(role identity.Role, next http.Handler, accepted bodies)
 			writeError(w, err)
 		case user.Database != "":
 			writeError(w, refuse(http.StatusForbidden, "FORBIDDEN",
-				"this request concerns the whole cluster, and the user is bound to the database %s: use a token without a database", user.Database))
+				"this request concerns the whole cluster, and the user is bound to the database %s: "+
+					"use a user that was added with --database '*'", user.Database))
 		case !user.has(role):
 			writeError(w, refuse(http.StatusForbidden, "FORBIDDEN", "this request needs the role %s", role))
 		default:

@@ -43,7 +43,7 @@ func (r rights) permit(name string, args []string) (verb, *fault.Error) {
 		return v, fault.Protocol("%.64q is not a command of this node", name)
 	case r.database != "" && !v.bound:
 		return v, fault.Denied("this command concerns the whole cluster, but %s is bound to the database %q: "+
-			"use a user without a database", r.user, r.database)
+			"use a user that was added with --database '*'", r.user, r.database)
 	case r.role < v.Role && !(v.Learner && r.own && r.role > 0):
 		return v, r.roleError(name, v)
 	case len(args) < v.Minimum || len(args) > v.maximum:

@@ -99,7 +99,7 @@ func (c *caller) shownIndex(index uint64) uint64 {
 func (c *caller) health(ctx context.Context, _ raft.Term, _ []string) (*session.Table, *fault.Error) {
 	if failed := c.admin.report.CheckReady(ctx, cluster.ReadyAge, c.admin.cluster.AnswerTimeout(cluster.ReadyWait)); failed != nil {
 		if c.bound && failed.Class != sqlpb.Class_CLASS_NO_QUORUM {
-			failed.Message = "not ready: `rsqld health --ready` shows the reason to a user without a database"
+			failed.Message = "not ready: `rsqld health --ready` shows the reason to a user of all databases"
 		}
 		return nil, failed
 	}
