@@ -37,8 +37,8 @@ func TestEmptyFirstNodeFoundsNoSecondCluster(t *testing.T) {
 	}
 }
 
-// A first node that has not heard the others when it started is not ready once they dial it, also after a restart, until
-// an operator accepts the new cluster.
+// A first node that has not heard the others when it started is not ready once they dial it, also after a restart,
+// until an operator accepts the new cluster.
 func TestDialledFounderIsNotReady(t *testing.T) {
 	t.Parallel()
 	config := db.Config{Data: filepath.Join(t.TempDir(), "n1"), Listen: freeAddress(t)}

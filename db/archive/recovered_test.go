@@ -15,8 +15,8 @@ func (p *peer) recovered(store Store) *peer {
 	return next
 }
 
-// A drill on a copy leaves the archive to the original, even if that is idle. After a real loss, the recovered node waits
-// for two minutes, also if the clock of the lost leader was ahead.
+// A drill on a copy leaves the archive to the original, even if that is idle. After a real loss, the recovered node
+// waits for two minutes, also if the clock of the lost leader was ahead.
 func TestRecoveredNodeWaitsForSilence(t *testing.T) {
 	const idle = 10 * time.Minute
 	for _, ahead := range []time.Duration{0, time.Hour} {

@@ -10,7 +10,8 @@ func TestFirstRestoreAsksAboutForeignKeys(t *testing.T) {
 	o := newOperator(t, 0)
 	acting := writeFile(t, t.TempDir(), "acting.sql",
 		"create table p(id integer primary key); create table c(p references p on delete cascade);")
-	plain := writeFile(t, t.TempDir(), "plain.sql", "create table p(id integer primary key); create table c(p references p);")
+	plain := writeFile(t, t.TempDir(), "plain.sql",
+		"create table p(id integer primary key); create table c(p references p);")
 	for name, test := range map[string]struct {
 		setting, args, answer string
 		asks, restores        bool

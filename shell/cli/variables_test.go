@@ -23,8 +23,9 @@ func TestUnknownVariablesOfArchive(t *testing.T) {
 // A variable must not make an action grant or replace more, or restore less, than the script means.
 func TestVariablesOfSingleActions(t *testing.T) {
 	for pair, line := range map[string]string{
-		"RSQLD_ROLE=": "user add ann", "RSQLD_TTL=": "user token ann", "RSQLD_OUTPUT=": "archive restore file:///a --yes",
-		"RSQLD_TIME=": "archive restore file:///a --yes", "RSQLD_DATABASE=shop": "archive restore file:///a --data new",
+		"RSQLD_ROLE=": "user add ann", "RSQLD_TTL=": "user token ann",
+		"RSQLD_OUTPUT=": "archive restore file:///a --yes",
+		"RSQLD_TIME=":   "archive restore file:///a --yes", "RSQLD_DATABASE=shop": "archive restore file:///a --data new",
 	} {
 		w := newWorld(strings.Fields(line)...)
 		name, value, _ := strings.Cut(pair, "=")

@@ -31,8 +31,8 @@ const excelDigits = 15
 var excelChanges = regexp.MustCompile(`^[\t\r]|^[\s\pZ\pC]*[=+\-@＝＋－＠]|` +
 	`^ *(0\d+([.,]\d*)?|\d*[.,]\d*0|\d[\d.,]*[eE][+-]?\d+|[\d.,]{12,}) *$`)
 
-// formulaAfter matches a formula after one of the separators. A spreadsheet that expects another separator than the file
-// has ignores the quotation marks in the middle of a line, and so begins a cell there.
+// formulaAfter matches a formula after one of the separators. A spreadsheet that expects another separator than the
+// file has ignores the quotation marks in the middle of a line, and so begins a cell there.
 func formulaAfter(separators string) *regexp.Regexp {
 	return regexp.MustCompile(`([` + separators + `\t\r\n])((?:["\pZ]|[^\PC\t\r\n])*[=+\-@＝＋－＠])`)
 }

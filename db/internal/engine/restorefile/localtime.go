@@ -24,7 +24,8 @@ func (r *Restorable) warnLocalTime(objects []schemaRow) {
 	}
 	if names != nil {
 		r.warn("the date modifiers 'localtime' and 'utc' fail here outside UTC, even in a default or a trigger: "+
-			"run the application and its node or proxy with TZ=UTC, or remove them from the %s", strings.Join(names, ", "))
+			"run the application and its node or proxy with TZ=UTC, or remove them from the %s",
+			strings.Join(names, ", "))
 	}
 }
 
