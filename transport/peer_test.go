@@ -316,6 +316,17 @@ func TestOtherExecutions(t *testing.T) {
 	}
 }
 
+// A peer needs the least version or a later one, so a later release may drop that version.
+func TestLeastExecution(t *testing.T) {
+	r := newRealm(t)
+	a := r.start(1, func(c *Config) { c.LeastExecution = 2 })
+	newer := r.start(2, func(c *Config) { c.Executions = []*sqlpb.Execution{{Version: 3}} })
+	older := r.start(3, func(c *Config) { c.Executions = executions("same everywhere")[:1] })
+	a.SetPeers(addresses([]*node{a, newer, older}))
+	a.awaitConnected(2)
+	await(t, "the refusal", func() bool { return len(r.logs.lines("node 3 runs a release that is too old")) > 0 })
+}
+
 // A peer that computes the version in use differently is refused, and each side logs one line with both fingerprints.
 func TestFingerprintMismatch(t *testing.T) {
 	r := newRealm(t)
