@@ -24,10 +24,13 @@ func TestRestoreIntoNewClusterHoldsFeed(t *testing.T) {
 	old := newOperator(t, 0)
 	old.withDatabases("default")
 	old.must("set changes.keep=1h")
-	restore := "restore --all --yes --keep-tokens " + savedFrom(old)
-	for _, first := range []string{"set changes.keep=off", "set changes.keep=2h"} {
+	old.must("user add consumer --role read")
+	whole := "restore --all --yes --keep-tokens " + savedFrom(old)
+	for _, test := range [][2]string{{"off", whole}, {"2h", whole}, {"2h", whole + " --match default"}} {
+		first, restore := "set changes.keep="+test[0], test[1]
 		restored := newOperator(t, 0)
 		restored.must(first)
+		restored.must("user add operator --role admin")
 		for range 2 {
 			_, said := restored.must(restore)
 			mustContain(t, said, "`rsqld set changes.keep=1h`")
@@ -46,7 +49,7 @@ func TestRestoreIntoNewClusterHoldsFeed(t *testing.T) {
 	}
 
 	old.must("set changes.keep=off")
-	old.must(restore)
+	old.must(whole)
 	status, _ := old.must("sql -c .status")
 	mustContain(t, status, "changes.keep|1h")
 }

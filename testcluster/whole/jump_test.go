@@ -271,6 +271,7 @@ func TestArchiveAcrossJump(t *testing.T) {
 		survivor.recoverAlone()
 		survivor.recoverAlone()
 		survivor.Start()
+		time.Sleep(2 * time.Minute) // the former epoch must be silent for so long
 		c.archiveWrites(2)
 		c.acknowledge(c.awaitIncidents("abandoned_writes"))
 		histories, err := archive.Read(c.Context(), archive.Directory(dir))

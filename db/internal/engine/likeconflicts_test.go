@@ -21,7 +21,7 @@ func TestLikeStamp(t *testing.T) {
 		for sql, changes := range map[string]bool{
 			"insert into indexed values ('k'), (x'7a')": false, "update plain set a = a where a like 'k%'": false,
 			"insert into indexed values (x'6b')": true, "insert into stored values (x'6b')": true,
-			"insert into checked select a from plain": true, "alter table plain add check ((a like 'k%') >= 0)": true,
+			"insert into checked select a from plain": true, "alter table indexed add check ((a like 'k%') >= 0)": true,
 		} {
 			before := e.LikeStamp()
 			if l.must(e, sql); (e.LikeStamp() != before) != changes {

@@ -57,7 +57,7 @@ func (r *jsonRows) check(columns []driver.Column, values []any) error {
 	for i, v := range values {
 		if text, is := v.(string); is && !utf8.ValidString(text) {
 			return fmt.Errorf("column %q of row %d has text that is not UTF-8, which JSON cannot represent: "+
-				"select it with CAST(… AS BLOB), or use the mode insert or a dump", columns[i].Name, r.rows+1)
+				"the mode insert and a dump keep its bytes, and CAST(… AS BLOB) shows them in hexadecimal", columns[i].Name, r.rows+1)
 		}
 	}
 	return nil

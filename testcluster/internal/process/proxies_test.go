@@ -145,7 +145,7 @@ func (p *proxied) haproxy() {
 
 func (p *proxied) haproxyConfig() string {
 	return p.shipped("haproxy.cfg", "bind :443", "bind "+p.address, "user haproxy", "", "group haproxy", "",
-		"abns@rsqld", "abns@"+rand.Text()) // several tests run at once
+		"127.0.0.1:4009", launch.Address(p.t)) // several tests run at once
 }
 
 // nginx starts nginx, with pairs of texts replaced in its configuration.

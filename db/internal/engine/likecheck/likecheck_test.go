@@ -53,7 +53,7 @@ func values(t *testing.T, conn *sqlite.Conn, sql string) string {
 }
 
 // Each kind of definition has a conflict in both directions, but only for a blob that it matches.
-func TestConflicts(t *testing.T) {
+func TestConflictsOfDefinitions(t *testing.T) {
 	const table = "create table t(id integer primary key, a, at default '2020-01-01'"
 	for schema, want := range map[string]string{
 		table + "); create index i on t(id) where a like 'k%'":                     "an index disagrees",
