@@ -18,13 +18,13 @@ type Database struct {
 	DatabaseKey
 	Bytes int64 `column:"bytes"`
 	// MaxBytes is 0 if its size is not limited.
-	MaxBytes int64 `column:"max_bytes,null"`
+	MaxBytes int64 `column:"max_bytes,null,optional"`
 	// Users is the number of users who are bound to it.
-	Users int `column:"users"`
+	Users int `column:"users,optional"`
 	// Reads, Writes and Seconds are its load since the start of the nodes that answer. They are nil for a bound user.
-	Reads   *int64   `column:"reads"`
-	Writes  *int64   `column:"writes"`
-	Seconds *float64 `column:"seconds"`
+	Reads   *int64   `column:"reads,optional"`
+	Writes  *int64   `column:"writes,optional"`
+	Seconds *float64 `column:"seconds,optional"`
 }
 
 // Databases lists the databases that the user may use. Without a quorum, the list is as old as the node's data.

@@ -24,14 +24,14 @@ type Node struct {
 	// Lag is the number of committed entries that it has not applied.
 	Lag *uint64 `column:"lag"`
 	// RTT is the round-trip time from the session's node, such as "1.2ms".
-	RTT     string `column:"rtt,null"`
-	Version string `column:"version,null"`
+	RTT     string `column:"rtt,null,optional"`
+	Version string `column:"version,null,optional"`
 	// Free is the free space of its disk, such as "12 GiB".
-	Free string `column:"free,null"`
+	Free string `column:"free,null,optional"`
 	// Reads is the number of reads per second.
-	Reads *int64 `column:"reads"`
+	Reads *int64 `column:"reads,optional"`
 	// Voter comes from the configuration, so it is known even if the node is unreachable.
-	Voter *bool `column:"voter"`
+	Voter *bool `column:"voter,optional"`
 }
 
 // Nodes lists the members. It needs no quorum.

@@ -66,12 +66,15 @@ const (
 )
 
 // TakeBlobMatch reports whether, since its last call, the result of a watched call may have depended on whether LIKE and
-// GLOB match blobs. It misses no such call.
+// GLOB match blobs. It misses no such call. It also reports an ALTER TABLE, which can add a definition without computing it.
 func (c *Conn) TakeBlobMatch() bool {
 	matched := c.like.hasMatchedBlob
 	c.like.hasMatchedBlob = false
 	return matched
 }
+
+// MatchedBlob returns the blob of the first call that TakeBlobMatch has just reported. It needs WatchAllCalls.
+func (c *Conn) MatchedBlob() []byte { return c.like.matchedBlob }
 
 // watchBlob examines a call with a blob. It neither changes an argument nor counts as work, because the result of an
 // entry must not depend on the watch.
@@ -89,6 +92,9 @@ func (c *Conn) watchBlob(ctx uintptr, argc int32, argv uintptr) {
 		}
 		if v.Fn > 0 {
 			texts[i] = upToNUL(view(v.Fz, int(v.Fn)))
+		}
+		if v.Fflags&lib.MEM_Blob != 0 && c.like.watch == WatchAllCalls {
+			c.like.matchedBlob = append(c.like.matchedBlob[:0], view(v.Fz, int(v.Fn))...)
 		}
 	}
 	w := wildcardsAt(at[lib.TFuncDef](call.FpFunc).FpUserData)

@@ -33,21 +33,22 @@ func TableExpressions(create string) (checks []string, stored []StoredColumn) {
 	return checks, stored
 }
 
-// PatternOperands reports whether a statement may call LIKE or GLOB. It also returns the names that stand directly before
-// these operators.
-func PatternOperands(sql string) (names []string, calls bool) {
-	var operand Token
+// Mentions reports whether a statement contains a name, also in single quotes.
+func Mentions(sql, name string) bool {
+	return hasWord(sql, func(_ Token, word string) bool { return word == FoldName(name) })
+}
+
+// MayMatchPatterns reports whether a statement may call LIKE or GLOB.
+func MayMatchPatterns(sql string) bool {
+	return hasWord(sql, func(t Token, word string) bool { return t.Kind != String && (word == "like" || word == "glob") })
+}
+
+func hasWord(sql string, wanted func(t Token, folded string) bool) bool {
 	s := NewScanner(sql)
 	for t := s.Next(); t.Kind != End; t = s.Next() {
-		if word, _ := t.Name(); t.Kind != String && (FoldName(word) == "like" || FoldName(word) == "glob") {
-			calls = true
-			if name, is := operand.Name(); is && operand.Kind != String {
-				names = append(names, name)
-			}
-		}
-		if !t.Is("not") {
-			operand = t
+		if word, is := t.Name(); is && wanted(t, FoldName(word)) {
+			return true
 		}
 	}
-	return names, calls
+	return false
 }

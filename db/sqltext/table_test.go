@@ -16,13 +16,12 @@ func TestTableExpressions(t *testing.T) {
 	}
 }
 
-func TestPatternOperands(t *testing.T) {
-	for sql, want := range map[string]string{
-		sampleTable: "[a b c] true", "CREATE INDEX i ON t(like('a', b))": "[] true",
-		"CREATE TABLE likes(a DEFAULT 'like') -- glob": "[] false",
+func TestMayMatchPatterns(t *testing.T) {
+	for sql, want := range map[string]bool{
+		sampleTable: true, "CREATE INDEX i ON t(like('a', b))": true, "CREATE TABLE likes(a DEFAULT 'like') -- glob": false,
 	} {
-		if got := fmt.Sprint(PatternOperands(sql)); got != want {
-			t.Errorf("%s: got %s, want %s", sql, got, want)
+		if got := MayMatchPatterns(sql); got != want {
+			t.Errorf("%s: got %v", sql, got)
 		}
 	}
 }
@@ -31,7 +30,7 @@ func FuzzTableExpressions(f *testing.F) {
 	f.Add(sampleTable)
 	f.Add(") CHECK () AS () STORED ((( )")
 	f.Fuzz(func(t *testing.T, sql string) {
-		PatternOperands(sql)
+		MayMatchPatterns(sql)
 		expressions, stored := TableExpressions(sql)
 		for _, c := range stored {
 			expressions = append(expressions, c.Expression)

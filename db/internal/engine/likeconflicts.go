@@ -14,18 +14,17 @@ import (
 // A LikeStamp tells whether a database can have got a conflict, see package likecheck. If LikeConflicts finds none after
 // the stamp was taken, there is none while the engine returns an equal stamp.
 //
-// A row gets a conflict only if the writer computes one of its definitions with a blob that makes a difference, if the
-// definitions change, or if the file is replaced. A write that copies the entries of an index without computing them
+// A row gets a conflict only if the writer computes one of its definitions with a blob that makes a difference, if
+// ALTER TABLE adds one, or if the file is replaced. A write that copies the entries of an index without computing them
 // takes them from a table with equal definitions, which would have had the conflict before.
 type LikeStamp struct {
 	generation  *files.Generation
-	schema      int64
 	blobMatches int64
 }
 
 // LikeStamp returns the stamp of the applied entries.
 func (e *Engine) LikeStamp() LikeStamp {
-	return LikeStamp{e.generation.Load(), e.State().SchemaVersion, e.blobMatches.Load()}
+	return LikeStamp{e.generation.Load(), e.blobMatches.Load()}
 }
 
 // LikeConflicts returns the conflicts that the database would have in an execution version. Entries are applied meanwhile.

@@ -17,11 +17,14 @@ func TestLikeStamp(t *testing.T) {
 		l.session = &model.SessionValues{Switches: sqlite.NoLikeBlobs}
 		l.must(e, `create table indexed(a); create index i on indexed(a) where a like 'k%';
 			create table stored(a, g as (a glob 'k*') stored); create table checked(a check ((a like 'k%') >= 0));
-			create table plain(a); insert into plain values (x'6b')`)
+			create table plain(a); insert into plain values (x'6b');
+			create table unindexed(a); insert into unindexed values (x'6b')`)
 		for sql, changes := range map[string]bool{
 			"insert into indexed values ('k'), (x'7a')": false, "update plain set a = a where a like 'k%'": false,
 			"insert into indexed values (x'6b')": true, "insert into stored values (x'6b')": true,
 			"insert into checked select a from plain": true, "alter table indexed add check ((a like 'k%') >= 0)": true,
+			"create index j on unindexed(a) where a like 'k%'": true, "create index k on unindexed(a glob 'k*')": true,
+			"create table unrelated(a check (a like 'k%'))": false,
 		} {
 			before := e.LikeStamp()
 			if l.must(e, sql); (e.LikeStamp() != before) != changes {

@@ -85,7 +85,7 @@ func (c *stagedConn) noteDefinition(sql string) error {
 	if !sqltext.First(sql).Is("create") {
 		return nil
 	}
-	if _, calls := sqltext.PatternOperands(sql); !calls {
+	if !sqltext.MayMatchPatterns(sql) {
 		return nil
 	}
 	c.hasConflictClause = c.hasConflictClause || strings.Contains(sqltext.FoldName(sql), "conflict")

@@ -129,11 +129,17 @@ func (s *stores) writeStopped(t *testing.T) {
 	}
 	s.keep(t, "learner.token", n.Run(t, "token", "--learner"))
 	if s.users {
+		add := func(args ...string) string {
+			if s.old.Execution >= 11 { // earlier releases give all databases by default
+				args = append(args, "--database", "*")
+			}
+			return n.Run(t, append([]string{"user", "add"}, args...)...)
+		}
 		for _, name := range []string{"reader", "revoked"} {
-			s.keep(t, name+".token", n.Run(t, "user", "add", name, "--role", "read", "--ttl", "30d"))
+			s.keep(t, name+".token", add(name, "--role", "read", "--ttl", "30d"))
 		}
 		n.Run(t, "user", "revoke", "revoked")
-		n.Run(t, "user", "add", "certified", "-o", s.file("certified.pem"))
+		add("certified", "-o", s.file("certified.pem"))
 	}
 	for _, name := range s.lasting() {
 		n.in(name).Run(t, "backup", s.file(name+"backup"))

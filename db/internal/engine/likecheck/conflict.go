@@ -21,12 +21,15 @@ func Options(o sqlite.Options, version uint32) sqlite.Options {
 // A Conflict is a table whose definitions disagree with a row because of a blob.
 type Conflict struct {
 	Table string
-	// Matched contains the columns that are no generated ones, and stand directly before LIKE or GLOB.
-	Matched []string
+	// TextColumn contains the blob, and only blobs that are text. It is "" if there is no such column.
+	TextColumn string
+	blob       []byte
 	// IndexDiffers reports that an index has other entries than the rows give, and IndexUnproven that it may have.
 	IndexDiffers, IndexUnproven bool
 	// StaleColumn is a stored column that differs from its expression, or "".
 	StaleColumn string
+	// ReliedColumn is a virtual column that depends on the meaning, and has a foreign key or an FTS5 index, or "".
+	ReliedColumn string
 	// Violates reports that a row violates a CHECK, or the NOT NULL of a generated column.
 	Violates bool
 	// Failure is the error of an expression, which has ended the check of a table with blobs.
@@ -44,6 +47,8 @@ func (c Conflict) Problem() string {
 		return "a row violates a constraint"
 	case c.Failure != nil:
 		return "an expression fails for a row (" + c.Failure.Error() + ")"
+	case c.ReliedColumn != "":
+		return "the column " + sqltext.QuoteName(c.ReliedColumn) + " may disagree with its foreign key or its FTS5 index"
 	case c.IndexUnproven:
 		return "an index may disagree with the rows"
 	}
@@ -65,12 +70,14 @@ func Conflicts(conn *sqlite.Conn) (conflicts []Conflict, err error) {
 		return nil, err
 	}
 	for _, t := range tables {
-		c := Conflict{Table: t.name, Matched: t.matchedColumns()}
-		if err := errors.Join(c.checkIndexes(conn), c.checkRows(conn, t)); err != nil {
-			return nil, fmt.Errorf("checking the table %s: %w", sqltext.QuoteName(t.name), err)
-		}
-		if c.Problem() != "" {
+		c := Conflict{Table: t.name}
+		err := errors.Join(c.checkIndexes(conn), c.checkRows(conn, t), c.checkRelied(conn, t))
+		if err == nil && c.Problem() != "" {
+			c.TextColumn, err = t.textColumn(conn, c.blob)
 			conflicts = append(conflicts, c)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("checking the table %s: %w", sqltext.QuoteName(t.name), err)
 		}
 	}
 	return conflicts, nil
@@ -81,13 +88,22 @@ func (c *Conflict) checkIndexes(conn *sqlite.Conn) error {
 	doubts, err := indexcheck.Doubts(conn, func(table string) bool { return table == c.Table })
 	if conn.TakeBlobMatch() && len(doubts) > 0 {
 		c.IndexDiffers, c.IndexUnproven = doubts[0].Differs, !doubts[0].Differs
+		c.blame(conn)
 	}
 	return err
 }
 
-// checkRows compares the stored columns and tests the constraints, in the rows in which a blob makes a difference.
+// blame keeps the blob of the first problem.
+func (c *Conflict) blame(conn *sqlite.Conn) {
+	if c.blob == nil {
+		c.blob = slices.Clone(conn.MatchedBlob())
+	}
+}
+
+// checkRows compares the stored columns and tests the constraints, in the rows in which a blob makes a difference. It also
+// computes the virtual columns, which can fail, as for a value that a STRICT table refuses.
 func (c *Conflict) checkRows(conn *sqlite.Conn, t *table) error {
-	tests := slices.Concat(t.staleTests(), t.violationTests())
+	tests := slices.Concat(t.staleTests(), t.violationTests(), eachColumn("typeof(%s) = ''", t.virtual))
 	if tests == nil {
 		return nil
 	}
@@ -99,11 +115,13 @@ func (c *Conflict) checkRows(conn *sqlite.Conn, t *table) error {
 		for i := range tests {
 			switch {
 			case row.ColumnInt64(i) == 0:
+				continue
 			case i < len(t.stored):
 				c.StaleColumn = t.stored[i].Name
 			default:
 				c.Violates = true
 			}
+			c.blame(conn)
 		}
 		return nil
 	})
@@ -113,6 +131,22 @@ func (c *Conflict) checkRows(conn *sqlite.Conn, t *table) error {
 	hasBlobs, failed := t.hasBlobs(conn) // ALTER TABLE can add an expression that fails for a stored row
 	if hasBlobs {
 		c.Failure = err
+		c.blame(conn)
 	}
 	return failed
+}
+
+func (c *Conflict) checkRelied(conn *sqlite.Conn, t *table) error {
+	for _, name := range t.relied {
+		conn.TakeBlobMatch()
+		err := conn.Exec(fmt.Sprintf("SELECT count(%s) FROM %s NOT INDEXED", sqltext.QuoteName(name), t.quoted()))
+		if err != nil && !model.Deterministic(err) { // checkRows has judged such an error
+			return err
+		}
+		if conn.TakeBlobMatch() {
+			c.ReliedColumn = name
+			c.blame(conn)
+		}
+	}
+	return nil
 }

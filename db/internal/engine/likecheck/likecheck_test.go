@@ -141,3 +141,50 @@ func TestRepairDeletesNoRow(t *testing.T) {
 		}
 	}
 }
+
+// A virtual column counts if it fails with the other meaning, or if something stored relies on its value.
+func TestVirtualColumns(t *testing.T) {
+	const kind = "kind as (iif(a like 'k%', 'new', 'old'))"
+	for schema, want := range map[string]string{
+		"create table t(a any, g integer as (iif(a like 'k%', 'no', 1))) strict":                "an expression fails",
+		"create table t(a, " + kind + " references kinds)":                                      "its foreign key",
+		"create table t(a, " + kind + "); create virtual table f using fts5(kind, content='t')": "its FTS5 index",
+		"create table t(a, " + kind + "); create virtual table f using fts5(a, content=t)":      "",
+		"create table t(a references kinds, " + kind + ")":                                      "",
+	} {
+		got := problems(t, written(t, schema+"; insert into t(a) values (x'6b')", former, uniform))
+		if (got == "") != (want == "") || !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", schema, got, want)
+		}
+		if got := problems(t, written(t, schema+"; insert into t(a) values (x'7a')", former, uniform)); got != "" {
+			t.Errorf("%s without a match: %s", schema, got)
+		}
+	}
+}
+
+// The remedy converts a column only if it has the blob, and no binary data.
+func TestTextColumn(t *testing.T) {
+	const table = "create table t(a, b); create index i on t(a) where a like 'k%';"
+	for sql, want := range map[string]string{
+		"create index j on t(a) where b collate nocase like 'k%'; insert into t values (x'7a', x'6b')": "b",
+		"insert into t values (x'6b', x'ff')":                                                    "a",
+		"insert into t values (x'6b', 1), (x'ff', 1)":                                            "",
+		"create index j on t(a) where substr(b, 2) like 'k%'; insert into t values (1, x'7a6b')": "",
+	} {
+		conflicts, err := Conflicts(written(t, table+sql, former, uniform))
+		if err != nil || len(conflicts) != 1 || conflicts[0].TextColumn != want {
+			t.Errorf("%s: got %+v, %v, want %q", sql, conflicts, err, want)
+		}
+	}
+}
+
+func TestRepairRebuildsSearch(t *testing.T) {
+	for _, kind := range []string{"stored", "virtual"} {
+		conn := written(t, "create table t(a, g as (iif(a like 'k%', 'new', 'old')) "+kind+"); insert into t values (x'6b');"+
+			"create virtual table f using fts5(g, content=t); insert into f(f) values ('rebuild')", former, uniform)
+		warnings, err := Repair(conn)
+		if got := values(t, conn, "select count(*) from f('new') union all select count(*) from f('old')"); got != "1 0" {
+			t.Errorf("%s: the search finds %s rows after %q, %v", kind, got, warnings, err)
+		}
+	}
+}

@@ -12,7 +12,9 @@ import (
 )
 
 // NeedsRepair reports whether queries could have wrong results. A violated constraint does not cause any.
-func (c Conflict) NeedsRepair() bool { return c.IndexDiffers || c.IndexUnproven || c.StaleColumn != "" }
+func (c Conflict) NeedsRepair() bool {
+	return c.IndexDiffers || c.IndexUnproven || c.StaleColumn != "" || c.ReliedColumn != ""
+}
 
 // Repair computes the indexes and the stored columns of a copy again where they have a conflict. The connection has
 // [Options], and no foreign keys. Repair drops a unique index that the rows now violate, because they must not be lost.
@@ -50,8 +52,28 @@ func Repair(conn *sqlite.Conn) (warnings []string, err error) {
 			warnings = append(warnings, "a unique index was dropped, because LIKE or GLOB has another result for blobs in "+
 				"this cluster; correct the rows, and run: "+sql)
 		}
+		if c.StaleColumn == "" && c.ReliedColumn == "" {
+			continue
+		}
+		for _, name := range t.searches {
+			if wasStale, err := refreshSearch(conn, name); err != nil {
+				return nil, explainFailure(name, err)
+			} else if wasStale {
+				warnings = append(warnings, fmt.Sprintf("the FTS5 index %s was rebuilt, because LIKE or GLOB has another "+
+					"result for blobs in this cluster", sqltext.QuoteName(name)))
+			}
+		}
 	}
 	return warnings, nil
+}
+
+// refreshSearch rebuilds an FTS5 table if it differs from its external content.
+func refreshSearch(conn *sqlite.Conn, name string) (wasStale bool, err error) {
+	command := fmt.Sprintf("INSERT INTO main.%[1]s(%[1]s, rank) VALUES ", sqltext.QuoteName(name))
+	if err := conn.Exec(command + "('integrity-check', 1)"); model.SQLiteCode(err) != sqlite.CodeCorrupt {
+		return false, err
+	}
+	return true, conn.Exec(command + "('rebuild', NULL)")
 }
 
 // recompute returns the definitions of the unique indexes that it could not create again.

@@ -1,9 +1,12 @@
 package likecheck
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -12,13 +15,15 @@ import (
 
 // table is one whose definition, or that of one of its indexes, may call LIKE or GLOB.
 type table struct {
-	name string
-	// operands contains the folded names before these operators.
-	operands []string
-	checks   []string
-	stored   []sqltext.StoredColumn
+	name   string
+	checks []string
+	stored []sqltext.StoredColumn
 	// plain contains the columns that are not generated, and required the generated ones that must not be NULL.
-	plain, required []string
+	plain, virtual, required []string
+	// relied contains the virtual columns on whose values a foreign key or one of the searches relies.
+	relied []string
+	// searches contains the FTS5 tables that index a generated column, with this table as their external content.
+	searches []string
 }
 
 // listTables returns the tables in the order of their names.
@@ -28,46 +33,85 @@ func listTables(conn *sqlite.Conn) (tables []*table, err error) {
 		WHERE d.rootpage > 0 AND t.type = 'table' AND (instr(lower(d.sql), 'like') OR instr(lower(d.sql), 'glob'))
 		ORDER BY t.name`
 	err = model.Query(conn, definitions, func(row *sqlite.Stmt) error {
-		operands, calls := sqltext.PatternOperands(row.ColumnText(2))
-		if !calls {
-			return nil
-		}
-		if name := row.ColumnText(0); tables == nil || tables[len(tables)-1].name != name {
+		name := row.ColumnText(0)
+		if sqltext.MayMatchPatterns(row.ColumnText(2)) && (tables == nil || tables[len(tables)-1].name != name) {
 			t := &table{name: name}
 			t.checks, t.stored = sqltext.TableExpressions(row.ColumnText(1))
 			tables = append(tables, t)
 		}
-		t := tables[len(tables)-1]
-		for _, name := range operands {
-			t.operands = append(t.operands, sqltext.FoldName(name))
-		}
 		return nil
 	})
 	for i := 0; err == nil && i < len(tables); i++ {
-		err = tables[i].loadColumns(conn)
+		err = errors.Join(tables[i].loadColumns(conn), tables[i].loadDependents(conn))
 	}
 	return tables, err
 }
 
 func (t *table) loadColumns(conn *sqlite.Conn) error {
 	const name, notNull, hidden = 1, 3, 6
+	const plain, virtual = 0, 2
 	return model.Query(conn, "PRAGMA main.table_xinfo("+sqltext.QuoteName(t.name)+")", func(row *sqlite.Stmt) error {
-		switch {
-		case row.ColumnInt64(hidden) == 0:
+		switch row.ColumnInt64(hidden) {
+		case plain:
 			t.plain = append(t.plain, row.ColumnText(name))
-		case row.ColumnInt64(notNull) != 0:
+			return nil
+		case virtual:
+			t.virtual = append(t.virtual, row.ColumnText(name))
+		}
+		if row.ColumnInt64(notNull) != 0 {
 			t.required = append(t.required, row.ColumnText(name))
 		}
 		return nil
 	})
 }
 
+// loadDependents finds what relies on the generated columns outside of the table and its indexes.
+func (t *table) loadDependents(conn *sqlite.Conn) error {
+	if t.virtual == nil && t.stored == nil {
+		return nil
+	}
+	const dependents = `SELECT name, sql FROM main.sqlite_schema WHERE type = 'table' AND rootpage = 0
+		UNION ALL SELECT NULL, "from" FROM builtin.pragma_foreign_key_list(?1, 'main')`
+	return model.Query(conn, dependents, func(row *sqlite.Stmt) error {
+		text := row.ColumnText(1)
+		uses := func(column string) bool { return column == text }
+		if row.Column(0).Type != sqlite.Null {
+			if module, _ := sqltext.Module(text); module != "fts5" || !sqltext.Mentions(text, t.name) {
+				return nil
+			}
+			uses = func(column string) bool { return sqltext.Mentions(text, column) }
+			if slices.ContainsFunc(t.virtual, uses) ||
+				slices.ContainsFunc(t.stored, func(c sqltext.StoredColumn) bool { return uses(c.Name) }) {
+				t.searches = append(t.searches, row.ColumnText(0))
+			}
+		}
+		for _, column := range t.virtual {
+			if uses(column) {
+				t.relied = append(t.relied, column)
+			}
+		}
+		return nil
+	}, t.name)
+}
+
 func (t *table) quoted() string { return "main." + sqltext.QuoteName(t.name) }
 
-func (t *table) matchedColumns() []string {
-	return slices.DeleteFunc(slices.Clone(t.plain), func(name string) bool {
-		return !slices.Contains(t.operands, sqltext.FoldName(name))
-	})
+// textColumn returns the column that contains a blob, or "" if there is none, or if some of its blobs are no text.
+func (t *table) textColumn(conn *sqlite.Conn, blob []byte) (string, error) {
+	for _, name := range t.plain {
+		hasBlob, isText := false, true
+		query := fmt.Sprintf("SELECT %s FROM %s WHERE typeof(%[1]s) = 'blob'", sqltext.QuoteName(name), t.quoted())
+		err := model.Query(conn, query, func(row *sqlite.Stmt) error {
+			value := row.Column(0).Bytes
+			hasBlob = hasBlob || bytes.Equal(value, blob)
+			isText = isText && utf8.Valid(value) && !slices.Contains(value, 0)
+			return nil
+		})
+		if err != nil || (hasBlob && isText) {
+			return name, err
+		}
+	}
+	return "", nil
 }
 
 // staleTests returns for each stored column an expression that is 1 if the column differs from its definition.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -164,20 +163,18 @@ func conflictObstacle(database string, conflicts []likecheck.Conflict, version u
 		return nil
 	}
 	c, table := conflicts[0], sqltext.QuoteName(conflicts[0].Table)
-	meaning, statements := "match no blob in definitions", []string{}
+	meaning, pragma := "match no blob in definitions", ""
 	if model.UniformLike.In(version) { // without the pragma, a write fails for such a row
-		meaning, statements = "match blobs in definitions too", []string{"PRAGMA like_blobs=off"}
+		meaning, pragma = "match blobs in definitions too", "PRAGMA like_blobs=off; "
 	}
-	columns := []string{"COLUMN"}
-	if len(c.Matched) > 0 {
-		columns = nil
+	remedy := "rebuild the table without that expression"
+	if c.IndexDiffers || c.IndexUnproven {
+		remedy = "drop the indexes that depend on LIKE or GLOB, and create them again after the switch"
 	}
-	for _, name := range c.Matched {
-		columns = append(columns, sqltext.QuoteName(name))
-	}
-	for _, column := range columns {
-		statements = append(statements,
-			fmt.Sprintf("UPDATE %s SET %s = CAST(%[2]s AS TEXT) WHERE typeof(%[2]s) = 'blob'", table, column))
+	if c.TextColumn != "" { // OR ABORT overrides an ON CONFLICT REPLACE, which would delete rows
+		remedy = fmt.Sprintf("store these blobs as text with `%sUPDATE OR ABORT %s SET %s = CAST(%[3]s AS TEXT) WHERE "+
+			"typeof(%[3]s) = 'blob'` in that database, which also runs its triggers and ON UPDATE actions; if that fails, "+
+			"or if they must remain blobs, %s", pragma, table, sqltext.QuoteName(c.TextColumn), remedy)
 	}
 	others := ""
 	if len(conflicts) > 1 {
@@ -186,8 +183,6 @@ func conflictObstacle(database string, conflicts []likecheck.Conflict, version u
 	return &obstacle{version,
 		fmt.Sprintf("execution version %d must wait, because its LIKE and GLOB %s, with which %s in the table %s of the "+
 			"database %q%s", version, meaning, c.Problem(), table, database, others),
-		fmt.Sprintf("store these blobs as text with `%s` in that database, and first correct or delete any row for which "+
-			"this fails; if they must remain blobs, drop the index or rebuild the table without that expression",
-			strings.Join(statements, "; ")),
+		remedy,
 	}
 }
