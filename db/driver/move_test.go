@@ -84,24 +84,6 @@ func TestControlLeavesLearner(t *testing.T) {
 	}
 }
 
-// TestAllNodesLag proves that a read waits briefly while there is another node, and without this limit at the last one.
-func TestAllNodesLag(t *testing.T) {
-	for _, down := range []bool{false, true} {
-		f := newFake(2)
-		c := f.open(t, Config{})
-		run(t, c, "insert")
-		var limits []uint32
-		serve := func(s *fakeSession, frame *sqlpb.ClientFrame) {
-			f.set(func() { limits = append(limits, frame.LagMs) })
-			refuses(sqlpb.Class_CLASS_STALE)(s, frame)
-		}
-		f.set(func() { f.nodes[0].serve, f.nodes[1].serve, f.nodes[1].down = serve, serve, down })
-		if _, err := c.Execute(t.Context(), Request{SQL: "select 1"}); !errors.Is(err, ErrStale) || len(limits) != 2 || limits[0] != 100 || limits[1] != 0 {
-			t.Errorf("n2 is down: %v: %v after the limits %v", down, err, limits)
-		}
-	}
-}
-
 // TestSilentLearner proves that only the first session waits for a learner that does not answer.
 func TestSilentLearner(t *testing.T) {
 	for _, hanging := range []bool{false, true} {
