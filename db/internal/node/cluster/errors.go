@@ -27,7 +27,9 @@ func (cl *Cluster) LeaderLost(leader raft.ID, why error) *fault.Error {
 func (cl *Cluster) NoQuorum() *fault.Error {
 	reached, voters := cl.ReachableVoters()
 	if cl.disk.Starved() {
-		return cl.disk.FullError("no node can lead")
+		full := cl.disk.FullError("no node can lead")
+		full.Message += localWorks
+		return full
 	}
 	why := fmt.Sprintf("this node can reach %d of %d voters", reached, voters)
 	switch outgoing := cl.replica.Status().Configuration.Outgoing; {
@@ -39,8 +41,11 @@ func (cl *Cluster) NoQuorum() *fault.Error {
 	case reached > voters/2:
 		why = cl.leaderlessText() + ", though " + why
 	}
-	return fault.NoLeader(fmt.Sprintf("no quorum: %s%s; reads at level local still work", why, cl.blockedText()))
+	return fault.NoLeader(fmt.Sprintf("no quorum: %s%s%s", why, cl.blockedText(), localWorks))
 }
+
+// localWorks ends the errors of a cluster without a leader.
+const localWorks = "; reads at level local still work"
 
 // leaderlessText returns why a node that reaches a majority of the voters knows no leader.
 func (cl *Cluster) leaderlessText() string {
