@@ -5,13 +5,13 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
 	"os/exec"
 	"path/filepath"
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/testcluster/internal/loopback"
 )
 
 // A cluster is three rsqld processes with the default settings. The first one is the leader.
@@ -35,12 +35,13 @@ func findProgram(flag, program string) (string, error) {
 
 // startNode starts a node at a free address, and waits until it is ready.
 func (c *cluster) startNode(h *host, name, program string, args ...string) (address string, pid int, err error) {
-	free, err := loopback.FreeAddress()
+	port, err := freePort()
 	if err != nil {
 		return "", 0, err
 	}
-	address = free.String()
-	p, err := h.serve(name, nil, program, append(args, "--listen", address)...)
+	address = net.JoinHostPort(h.reached, port)
+	args = append(args, "--listen", net.JoinHostPort(h.listening, port), "--advertise", address)
+	p, err := h.serve(name, nil, program, args...)
 	if err != nil {
 		return "", 0, err
 	}

@@ -1,12 +1,15 @@
 // Command versus runs the workloads of applications on two systems in turn, and prints their rates as a Markdown table.
 //
 //	versus -rsqld bin/rsqld [-pg DIRECTORY | -other PROGRAM [-other-client PROGRAM]]
-//	       [-rounds 5] [-for 2s] [-variants NAME,…] [-profiles DIRECTORY] [-v] [ROW…]
+//	       [-rounds 5] [-for 2s] [-apart 1ms] [-variants NAME,…] [-profiles DIRECTORY] [-v] [ROW…]
 //
 // One system is a cluster of three rsqld processes. The other one is PostgreSQL with two standbys, of which one must
 // acknowledge a commit, or with -other a cluster of another build of rsqld. All clients use database/sql and TLS on
 // loopback. PostgreSQL runs at READ COMMITTED, which favours it. Both builds of rsqld are used through the driver in
 // this command, unless -other-client names a build of the command with another one.
+//
+// The round trip of a row delays only its clients. -apart delays every packet of both systems, also between their
+// servers, as a real network does. It needs root and the command ip, and runs in a network namespace of its own.
 //
 // An operation that rsqld ends with a conflict is repeated, and counts once. Any other error ends the comparison, and
 // so does a table that does not hold exactly what was acknowledged.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/testcluster/internal/launch"
+	"github.com/rsqld/rsqld/testcluster/internal/loopback"
 )
 
 // patience limits the wait for a server to start or to stop.
@@ -23,6 +24,8 @@ const patience = 30 * time.Second
 // A host owns a temporary directory and all processes of a comparison. It may be closed while another goroutine uses it.
 type host struct {
 	dir string
+	// Servers listen at the IP address listening, and all parties reach them at reached. See setApart.
+	listening, reached string
 
 	mu        sync.Mutex
 	closed    bool
@@ -47,7 +50,13 @@ func newHost() (*host, error) {
 	if err := os.Chmod(dir, 0o755); err != nil {
 		return nil, errors.Join(err, os.Remove(dir))
 	}
-	return &host{dir: dir}, nil
+	return &host{dir: dir, listening: "127.0.0.1", reached: "127.0.0.1"}, nil
+}
+
+// freePort returns a port for a server.
+func freePort() (string, error) {
+	address, err := loopback.FreeAddress()
+	return fmt.Sprint(address.Port()), err
 }
 
 // serve starts a server. A nil user is that of this program.

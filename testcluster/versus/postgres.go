@@ -21,8 +21,6 @@ import (
 	"time"
 
 	_ "github.com/jackc/pgx/v5/stdlib"
-
-	"github.com/rsqld/rsqld/testcluster/internal/loopback"
 )
 
 const (
@@ -160,20 +158,27 @@ func (p *postgres) startStandby(name string) error {
 
 // serve starts the server of a data directory, and returns its address once it accepts connections.
 func (p *postgres) serve(name string, settings ...string) (string, error) {
-	address, err := loopback.FreeAddress()
+	port, err := freePort()
 	if err != nil {
 		return "", err
 	}
-	ip, port := address.Addr().String(), fmt.Sprint(address.Port())
-	args := []string{"-D", filepath.Join(p.dir, name), "-p", port, "-k", p.dir}
-	for _, setting := range append(settings, "listen_addresses="+ip, fmt.Sprint("max_connections=", maxConnections), "shared_buffers=256MB") {
+	// The packets of clients and standbys come from the address at which they reach the server.
+	ip, access := p.host.reached, filepath.Join(p.dir, "access.conf")
+	rules := fmt.Appendf(nil, "host all all %[1]s/32 trust\nhost replication all %[1]s/32 trust\n", ip)
+	if err := errors.Join(os.WriteFile(access, rules, 0o600), p.own(access)); err != nil {
+		return "", err
+	}
+	args := []string{"-D", filepath.Join(p.dir, name), "-p", port, "-k", p.dir, "-c", "hba_file=" + access}
+	settings = append(settings, "listen_addresses="+p.host.listening)
+	for _, setting := range append(settings, fmt.Sprint("max_connections=", maxConnections), "shared_buffers=256MB") {
 		args = append(args, "-c", setting)
 	}
 	name = "PostgreSQL's " + name
 	if _, err := p.host.serve(name, p.user, filepath.Join(p.bin, "postgres"), args...); err != nil {
 		return "", err
 	}
-	return address.String(), p.host.await(name, func() error { return p.run("pg_isready", "-h", ip, "-p", port) })
+	isReady := func() error { return p.run("pg_isready", "-h", ip, "-p", port) }
+	return net.JoinHostPort(ip, port), p.host.await(name, isReady)
 }
 
 // selfSigned returns a certificate and its key as PEM.
