@@ -43,7 +43,7 @@ sim: $(call parts,sim-nodes sim-disks sim-leaders sim-archive)
 	@$(TEST) -v -timeout 0 -run '^TestSim$$' ./testcluster/internal/sim -seed $(SEED) -seeds $(SEEDS) -seconds 60
 
 sim-nodes:
-	@$(TEST) -v $(CHECKED) -timeout 0 -run '^TestWhole$$' ./testcluster/whole \
+	@$(TEST) -v $(CHECKED) -timeout 0 -run '^Test(Whole|ConfirmedReads)$$' ./testcluster/whole \
 		-seed $(SEED) -seeds $$(($(SEEDS) / 10)) -seconds 60
 
 sim-disks:

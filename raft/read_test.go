@@ -2,6 +2,7 @@ package raft
 
 import (
 	"errors"
+	"slices"
 	"testing"
 )
 
@@ -109,6 +110,58 @@ func TestTooManyReads(t *testing.T) {
 	for i := range 3 {
 		if err := m.node.Read(ReadID(i)); errors.Is(err, ErrBusy) != (i == 2) {
 			t.Errorf("read %d: %v", i, err)
+		}
+	}
+}
+
+// A leader leaves a read to its client only if the peers that the client asks would confirm a round.
+func TestReadWith(t *testing.T) {
+	cl, m := solo(t, Configuration{Voters: []ID{1, 2, 3, 4, 5}, Learners: []ID{6}}, HardState{Term: 1})
+	cl.timeout(1)
+	for _, pre := range []bool{true, false} {
+		for _, id := range []ID{2, 3} {
+			step(t, m, VoteAck{Envelope: Envelope{id, 1, 2}, Pre: pre, Granted: true})
+		}
+		run(cl)
+	}
+	expect := func(want Term, asked ...ID) {
+		t.Helper()
+		index, term := m.node.ReadWith(func(id ID) bool { return slices.Contains(asked, id) })
+		if term != want || want != 0 && index != 2 {
+			t.Errorf("with %v: index %d and term %d, want term %d", asked, index, term, want)
+		}
+	}
+	expect(0, 2, 3, 4, 5) // nothing of its term is committed
+	for _, id := range []ID{2, 3, 4, 6} {
+		step(t, m, AppendAck{Envelope: Envelope{id, 1, 2}, Match: 2})
+	}
+	run(cl)
+	expect(2, 2, 3)
+	expect(2, 3, 4, 5)
+	expect(0)
+	expect(0, 2)
+	expect(0, 1, 2)
+	expect(0, 2, 5) // it has acknowledged no append
+	expect(0, 2, 6) // a learner
+	expect(0, 2, 7) // no member
+	step(t, m, Heartbeat{Envelope: Envelope{2, 1, 3}})
+	expect(0, 2, 3, 4)
+}
+
+// Only a voter that follows a leader names one.
+func TestFollowing(t *testing.T) {
+	for _, c := range []struct {
+		members Configuration
+		leader  ID
+		term    Term
+	}{{voters(1, 2, 3), 2, 4}, {Configuration{Voters: []ID{2, 3}, Learners: []ID{1}}, 0, 0}} {
+		_, m := solo(t, c.members, HardState{Term: 1})
+		if leader, term := m.node.Following(); leader != 0 || term != 0 {
+			t.Errorf("%v: a new process follows %d in term %d", c.members, leader, term)
+		}
+		step(t, m, Heartbeat{Envelope: Envelope{2, 1, 4}})
+		if leader, term := m.node.Following(); leader != c.leader || term != c.term {
+			t.Errorf("%v: it follows %d in term %d", c.members, leader, term)
 		}
 	}
 }

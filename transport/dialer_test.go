@@ -53,6 +53,19 @@ func TestDialerShares(t *testing.T) {
 	}
 }
 
+// A session that asks for its own connection gets one beyond the limit.
+func TestDialerUnshared(t *testing.T) {
+	r := newRealm(t)
+	conn, err := r.client(r.start(1, serving(echo))).sharing(0).dial(sqlconn.Unshared(timeout(t)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if echoes(t, conn, 1); onChannel(conn) {
+		t.Error("the session shares a connection")
+	}
+}
+
 // A node of an earlier version does not share connections.
 func TestDialerWithOldNode(t *testing.T) {
 	r := newRealm(t)

@@ -33,7 +33,9 @@ type fakeCluster struct {
 	shop uint64
 	// relaysZone is that field of each Welcome. It must not change once a session is open.
 	relaysZone bool
-	tasks      sync.WaitGroup
+	// window is the number of frames that a stream holds in each direction.
+	window int
+	tasks  sync.WaitGroup
 }
 
 // fakeNode is a simulated node. Its address is its name.
@@ -51,6 +53,7 @@ type fakeNode struct {
 	silent   bool               // dialling works, but no session is opened
 	hanging  bool               // dialling does not return before its context ends
 	dialTime time.Duration      // dialling takes this long
+	distance time.Duration      // each frame takes this long to arrive
 	ready    *bool              // what all nodes report about it
 	old      bool               // it ignores the database in a hello
 	epoch    string             // epoch of the cluster
@@ -63,7 +66,7 @@ type fakeNode struct {
 
 // newFake returns a cluster of n nodes, n1 to nN, with n1 as its leader.
 func newFake(n int) *fakeCluster {
-	f := &fakeCluster{leader: 1}
+	f := &fakeCluster{leader: 1, window: 4}
 	for i := range n {
 		f.nodes = append(f.nodes, &fakeNode{cluster: f, id: uint64(i + 1), name: fmt.Sprintf("n%d:1", i+1), ready: new(true)})
 	}
@@ -160,7 +163,7 @@ func (f *fakeCluster) dial(ctx context.Context, address string) (Stream, error) 
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	s := &fakeSession{node: n, in: make(chan []byte, 4), out: make(chan []byte, 4)}
+	s := &fakeSession{node: n, in: make(chan []byte, f.window), out: make(chan []byte, f.window)}
 	s.ctx, s.cut = context.WithCancel(context.Background())
 	n.sessions = append(n.sessions, s)
 	f.tasks.Go(s.run)
@@ -230,6 +233,11 @@ func (s *fakeSession) run() {
 	for {
 		frame := s.recv()
 		if frame == nil {
+			return
+		}
+		var distance time.Duration
+		s.node.cluster.set(func() { distance = s.node.distance })
+		if distance > 0 && sleep(s.ctx, distance) != nil {
 			return
 		}
 		if hello := frame.GetHello(); hello != nil {
