@@ -79,7 +79,7 @@ func (h *host) setApart(roundTrip time.Duration) error {
 		return err
 	}
 	_, err = h.run(nil, "ip", "link", "set", device, "mtu", "9000", "txqueuelen", "5000", "up")
-	h.listening, h.reached = nearAddress, farAddress
+	h.listening, h.reached = "0.0.0.0", farAddress // which includes the loopback address of the namespace
 	return err
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"time"
@@ -37,7 +38,11 @@ func (c *cluster) profile(out io.Writer, duration time.Duration) error {
 
 // get writes the leader's response to an HTTP request of the administrator.
 func (c *cluster) get(out io.Writer, path string, timeout time.Duration) error {
-	request, err := http.NewRequest("GET", "http://"+c.leader+path, nil)
+	_, port, err := net.SplitHostPort(c.leader)
+	if err != nil {
+		return err
+	}
+	request, err := http.NewRequest("GET", "http://127.0.0.1:"+port+path, nil) // other addresses need TLS
 	if err != nil {
 		return err
 	}
