@@ -137,8 +137,7 @@ func TestDroppedAnswerLeavesNoTrace(t *testing.T) {
 			frame.GetError().Index, frame.GetError().Seen, frame.GetError().SessionValues = index, index, values
 			s.send(frame)
 		},
-		"endless rows": func(s *fakeSession, id uint64) {
-			s.send(columns(id, "old"), rowsFrame(id, []any{make([]byte, fullFrame)}))
+		"endless": func(s *fakeSession, id uint64) {
 			if s.recv().GetCancel().GetId() == id {
 				s.send(failed(id, sqlpb.Class_CLASS_CANCELLED, sqlpb.Retry_RETRY_SAME, "old"))
 			}
@@ -182,7 +181,7 @@ func TestDroppedSnapshot(t *testing.T) {
 		if err := c.BeginTransaction(t.Context(), TxOptions{ReadOnly: true}); err != nil || c.tx.Snapshot() != 6 {
 			t.Errorf("%v with the snapshot %d", err, c.tx.Snapshot())
 		}
-		if got := f.nodes[0].requests; len(got) != 3 || got[1].GetRollback() == nil || c.Index() != 6 {
+		if got := f.nodes[0].requests; len(got) != 4 || got[2].GetRollback() == nil || c.Index() != 6 {
 			t.Errorf("the node has received %v, and the session has index %d", got, c.Index())
 		}
 	})
@@ -213,7 +212,9 @@ func TestFrozenFollower(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), deadline)
 			defer cancel()
 			begun := time.Now()
-			if _, err := all(ctx, c, Request{SQL: "select 1"}); err != nil || time.Since(begun) > 26*time.Millisecond {
+			// Two attempts, 20 ms and a round trip for the follower, the Cancel, and the round.
+			const most = (2+21+1)*time.Millisecond + fakeRound
+			if _, err := all(ctx, c, Request{SQL: "select 1"}); err != nil || time.Since(begun) > most {
 				t.Errorf("%v after %v", err, time.Since(begun))
 			}
 			last, longest := readFor(t, c, time.Minute)

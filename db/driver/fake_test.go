@@ -26,6 +26,9 @@ func TestMain(m *testing.M) {
 
 // fakeCluster is a cluster of simulated nodes in memory. A test determines their answers.
 type fakeCluster struct {
+	// window is the number of frames that a stream holds in each direction.
+	window int
+
 	mu     sync.Mutex
 	nodes  []*fakeNode
 	leader uint64
@@ -33,9 +36,7 @@ type fakeCluster struct {
 	shop uint64
 	// relaysZone is that field of each Welcome. It must not change once a session is open.
 	relaysZone bool
-	// window is the number of frames that a stream holds in each direction.
-	window int
-	tasks  sync.WaitGroup
+	tasks      sync.WaitGroup
 }
 
 // fakeNode is a simulated node. Its address is its name.

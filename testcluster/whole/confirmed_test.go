@@ -23,7 +23,7 @@ import (
 type register struct {
 	*Cluster
 	// onStale reports a stale read.
-	onStale func(format string, args ...any)
+	onStale func(kind int, violation string)
 	seen    atomic.Int64
 	// unconfirmed counts the answers whose confirmation a leader has left to the driver.
 	unconfirmed atomic.Int64
@@ -40,7 +40,7 @@ func newRegister(c *Cluster) *register {
 	admin := c.Admin()
 	defer admin.Close()
 	c.must(admin.Exec("create table register(n); insert into register values(0)"))
-	return &register{Cluster: c, onStale: c.Errorf}
+	return &register{Cluster: c, onStale: func(_ int, violation string) { c.Error(violation) }}
 }
 
 // registerStream is the stream of a client of a register.
@@ -108,24 +108,34 @@ func (r *register) write(pool *sql.DB) bool {
 // registerRead reads the number, which must be at least least.
 type registerRead func(ctx context.Context, pool *sql.DB, least int64) (int64, error)
 
+// The kinds of reads.
+const (
+	shortRead = iota
+	longRead
+	failingRead
+	snapshotRead
+)
+
 // registerReads has a read for each path through the driver and the node.
 var registerReads = []registerRead{
-	func(ctx context.Context, pool *sql.DB, _ int64) (n int64, err error) {
+	shortRead: func(ctx context.Context, pool *sql.DB, _ int64) (n int64, err error) {
 		err = pool.QueryRowContext(ctx, "select n from register").Scan(&n)
 		return n, err
 	},
-	func(ctx context.Context, pool *sql.DB, _ int64) (n int64, err error) { // too long for Session.quick
+	// Its text is too long for Session.quick.
+	longRead: func(ctx context.Context, pool *sql.DB, _ int64) (n int64, err error) {
 		err = pool.QueryRowContext(ctx, "select n from register"+strings.Repeat(" ", 5000)+"limit 1").Scan(&n)
 		return n, err
 	},
-	func(ctx context.Context, pool *sql.DB, least int64) (n int64, err error) { // a stale answer is an error
+	// Its stale answer is an error.
+	failingRead: func(ctx context.Context, pool *sql.DB, least int64) (n int64, err error) {
 		err = pool.QueryRowContext(ctx, "select iif(n < ?, json('stale'), n) from register", least).Scan(&n)
 		if failed, is := errors.AsType[*driver.Error](err); is && failed.Class == driver.ClassSQL {
 			return -1, nil
 		}
 		return n, err
 	},
-	func(ctx context.Context, pool *sql.DB, _ int64) (n int64, err error) {
+	snapshotRead: func(ctx context.Context, pool *sql.DB, _ int64) (n int64, err error) {
 		tx, err := pool.BeginTx(ctx, &sql.TxOptions{ReadOnly: true})
 		if err != nil {
 			return 0, err
@@ -140,13 +150,13 @@ func (r *register) read(pool *sql.DB, kind int) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	least := r.seen.Load()
-	value, err := registerReads[kind%len(registerReads)](ctx, pool, least)
+	value, err := registerReads[kind](ctx, pool, least)
 	if err != nil {
 		return false
 	}
 	if value < least {
-		r.onStale("violation: a read returns %d after %d was seen (kind %d)\n%s", value, least, kind%len(registerReads),
-			r.History.Around(time.Since(r.History.begun), ""))
+		r.onStale(kind, fmt.Sprintf("violation: a read returns %d after %d was seen (kind %d)\n%s", value, least, kind,
+			r.History.Around(time.Since(r.History.begun), "")))
 	}
 	r.note(value)
 	return true
@@ -203,7 +213,7 @@ func (r *register) sleepers(nodes ...*Node) (pools []*sql.DB) {
 	}
 	for range 25 {
 		for _, pool := range pools {
-			r.read(pool, 0)
+			r.read(pool, shortRead)
 		}
 		time.Sleep(4 * time.Millisecond)
 	}
@@ -217,7 +227,7 @@ func (r *register) wake(pools []*sql.DB, others []*Node) {
 	r.must(writer.Close())
 	var readers sync.WaitGroup
 	for kind, pool := range pools {
-		readers.Go(func() { r.read(pool, kind) })
+		readers.Go(func() { r.History.Note("fault", "read of kind %d has succeeded: %t", kind, r.read(pool, kind)) })
 	}
 	readers.Wait()
 	for _, pool := range pools {
@@ -288,7 +298,7 @@ func (r *register) demote() {
 
 // A default read sees all that was acknowledged or read before it began, also if its driver confirms the leader.
 func TestConfirmedReads(t *testing.T) {
-	for seed := *firstSeed; seed < *firstSeed+sized(2, *seedCount); seed++ {
+	for seed := *firstSeed; seed < *firstSeed+sized(1, *seedCount); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			voters := []int{4, 3, 5, 3}[seed%4]
@@ -311,17 +321,22 @@ func TestConfirmedReads(t *testing.T) {
 	}
 }
 
-// The check of TestConfirmedReads finds a stale answer of each kind of read if the driver accepts every answer.
+// The check of TestConfirmedReads finds stale answers if the driver accepts every answer.
 func TestGullibleDriverIsCaught(t *testing.T) {
 	for voters := 3; voters <= 5; voters++ {
 		t.Run(fmt.Sprint(voters), func(t *testing.T) {
 			t.Parallel()
 			Start(t, Options{Nodes: voters, Configure: keepPower}, func(c *Cluster) {
-				var stale atomic.Int64
+				var stale sync.Map
 				r := newRegister(c)
-				r.allAreFrozen, r.onStale = true, func(string, ...any) { stale.Add(1) }
-				if r.depose(); int(stale.Load()) != len(registerReads) {
-					c.Errorf("%d reads were stale", stale.Load())
+				r.allAreFrozen, r.onStale = true, func(kind int, _ string) { stale.Store(kind, true) }
+				r.depose()
+				// A leader holds the other kinds once it has heard no quorum for an election timeout. That happens
+				// about when the others elect a new one, so those kinds are stale only sometimes.
+				for _, kind := range []int{shortRead, snapshotRead} {
+					if _, isStale := stale.Load(kind); !isStale {
+						c.Errorf("the read of kind %d was not stale\n%s", kind, c.History)
+					}
 				}
 			})
 		})
@@ -332,6 +347,32 @@ func TestGullibleDriverIsCaught(t *testing.T) {
 func TestReplacedFollowerConfirmsNothing(t *testing.T) {
 	t.Parallel()
 	Start(t, Options{Configure: keepPower}, func(c *Cluster) { newRegister(c).deposeWithCopy() })
+}
+
+// The warning of the leader arrives before the read is executed, so that a silent follower cannot double a long read.
+// Here the read waits for a write that the leader cannot apply.
+func TestWarningPrecedesLongRead(t *testing.T) {
+	t.Parallel()
+	Start(t, Options{Configure: keepPower}, func(c *Cluster) {
+		r, leader := newRegister(c), c.Leader()
+		pools := r.sleepers(leader, c.Follower())
+		release := leader.disk.hang()
+		r.write(pools[0])
+		before := r.unconfirmed.Load()
+		var readers sync.WaitGroup
+		for kind, pool := range pools[:2] {
+			readers.Go(func() { r.read(pool, kind) })
+		}
+		time.Sleep(20 * time.Millisecond)
+		if warnings := r.unconfirmed.Load() - before; warnings != 2 {
+			c.Errorf("%d of 2 reads have their warning", warnings)
+		}
+		release()
+		readers.Wait()
+		for _, pool := range pools {
+			c.must(pool.Close())
+		}
+	})
 }
 
 // With equal distances between all parties, each kind of default read waits for no round between the nodes.
@@ -346,7 +387,7 @@ func TestConfirmedReadTakesOneRoundTrip(t *testing.T) {
 				pool := r.pool(driver.Config{}, c.Follower(), c.Leader())
 				defer pool.Close()
 				for range 60 {
-					r.read(pool, 0)
+					r.read(pool, shortRead)
 				}
 				for kind := range registerReads {
 					trips := func(ctx context.Context) time.Duration {

@@ -33,3 +33,16 @@ func (s *Session) roundOfClient(request uint64, confirmers []byte) *replica.Shar
 	}
 	return round
 }
+
+// leaveRoundToClient is roundOfClient for a read that may take long, unless Session.quick has begun its round. The
+// client receives the warning at once, so that it need not repeat a long read if a follower is silent.
+func (e *execution) leaveRoundToClient() {
+	x := e.request
+	if len(x.Confirmers) == 0 || e.level != sqlpb.Level_LEVEL_LINEARIZABLE {
+		return
+	}
+	if e.round == nil {
+		e.round = e.session.roundOfClient(x.Id, x.Confirmers)
+	}
+	e.session.Send()
+}
