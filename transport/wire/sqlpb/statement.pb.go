@@ -97,7 +97,7 @@ type SessionValues struct {
 	LegacyAlterTable bool                   `protobuf:"varint,5,opt,name=legacy_alter_table,json=legacyAlterTable,proto3" json:"legacy_alter_table,omitempty"` // PRAGMA legacy_alter_table; a command in which it is set has version 2
 	DeferForeignKeys bool                   `protobuf:"varint,6,opt,name=defer_foreign_keys,json=deferForeignKeys,proto3" json:"defer_foreign_keys,omitempty"` // PRAGMA defer_foreign_keys for the next transaction; such a command has version 4
 	// A sum of 1: PRAGMA recursive_triggers=on, 2: recursive_triggers=off, 4: like_blobs=on, 8: local_time=off,
-	// 16: foreign_keys=on.
+	// 16: foreign_keys=on, and the further bits that docs/contributing/protocol.md lists.
 	Switches      uint32 `protobuf:"varint,7,opt,name=switches,proto3" json:"switches,omitempty"` // a command in which it is set has version 4
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
