@@ -68,7 +68,7 @@ func TestCommandsAskAnotherMember(t *testing.T) {
 		mustContain(t, w.err.String(), "note: the local node does not answer; asking n1 at ")
 	}
 	w, _ := withLocalFailure("status", driver.ErrUnreachable)
-	mustContain(t, w.output(t, exitUsage), "The cluster is well")
+	mustContain(t, w.output(t, exitUsage), "The cluster is healthy")
 }
 
 func TestCommandsAskOnlyTheirNode(t *testing.T) {

@@ -29,7 +29,7 @@ const (
 func inherit(replaced string, line, variables choices) inheritance {
 	all := maps.Clone(variables)
 	all["addr"] = replaced
-	if len(all.users(asVariable)) > 1 || all.checkDatabase(asVariable) != nil {
+	if len(all.users(variableName)) > 1 || all.checkDatabase(variableName) != nil {
 		return notInherited
 	}
 	dsn, isDecisive := all.dsn(), false

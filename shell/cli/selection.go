@@ -6,7 +6,6 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -37,13 +36,13 @@ type selection struct {
 func (s *selection) selectTarget(flags *pflag.FlagSet, lookup func(string) (string, bool)) (choices, error) {
 	line, variables := choices{}, choices{}
 	flags.VisitAll(func(flag *pflag.Flag) {
-		name, hasVariable := variableOf(flag)
+		name, hvariableName := variableOf(flag)
 		switch value, isSet := lookup(name); {
 		case !slices.Contains(selectors, flag.Name):
-		case flag.Name == "database" && !hasVariable: // it selects nothing in this action
+		case flag.Name == "database" && !hvariableName: // it selects nothing in this action
 		case flag.Changed:
 			line[flag.Name] = flag.Value.String()
-		case hasVariable && isSet:
+		case hvariableName && isSet:
 			variables[flag.Name] = value
 		}
 	})
@@ -79,14 +78,14 @@ func (s *selection) selectTarget(flags *pflag.FlagSet, lookup func(string) (stri
 		delete(variables, "database")
 	}
 	s.compareUsers(line, asFlag)
-	s.compareUsers(variables, asVariable)
+	s.compareUsers(variables, variableName)
 	if newData != "" {
 		variables["data"] = newData
 		if variables.has("addr", "login") {
 			s.notes += "note: RSQLD_DATA selects a new directory; --addr or --login restores a running cluster\n"
 		}
 	}
-	return variables, cmp.Or(line.checkDatabase(asFlag), variables.checkDatabase(asVariable))
+	return variables, cmp.Or(line.checkDatabase(asFlag), variables.checkDatabase(variableName))
 }
 
 // compareUsers notes which of several credentials of one source applies. A login has its own cluster, so it must be the
@@ -101,8 +100,7 @@ func (s *selection) compareUsers(c choices, shown func(name string) string) {
 	}
 }
 
-func asFlag(name string) string     { return "--" + name }
-func asVariable(name string) string { return "RSQLD_" + strings.ToUpper(name) }
+func asFlag(name string) string { return "--" + name }
 
 // users returns the choices that contain different credentials, in the order of their precedence.
 func (c choices) users(shown func(name string) string) (users []string) {

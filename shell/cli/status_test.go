@@ -12,7 +12,7 @@ func TestStatus(t *testing.T) {
 	o := newOperator(t, 0)
 	o.withDatabases("shop")
 	screen, _ := o.must("status")
-	mustContain(t, screen, "The cluster is well. It tolerates no failure", " leader ", "archive            none")
+	mustContain(t, screen, "The cluster is healthy. It tolerates no failure", " leader ", "archive            none")
 	o.fails("status --may-stop n1", 1, "do not stop n1: a majority needs every voter")
 	o.fails("status --may-stop n7", 1, `there is no node "n7"`)
 	o.fails(`status --may-stop ""`, 2, "must not be empty")
@@ -35,7 +35,7 @@ func TestStatus(t *testing.T) {
 func TestStatusScreen(t *testing.T) {
 	for want, node := range map[string]string{
 		"unknown without a leader": `{"role":"follower"}`,
-		"healed: n2: shop at 2026-01-02T03:04:05Z (diverged: why); it had acknowledged writes": `{"name":"n2",
+		"repaired: n2: shop at 2026-01-02T03:04:05Z (diverged: why); it had acknowledged writes": `{"name":"n2",
 			"healings":[{"database":"shop","time":"2026-01-02T03:04:05Z","kind":"diverged","reason":"why",
 			"acknowledged":true}]}`,
 	} {

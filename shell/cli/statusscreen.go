@@ -18,7 +18,7 @@ const maxWarnings, maxHealings = 10, 3
 func printSurvey(w io.Writer, s control.Survey) error {
 	state := "degraded"
 	if s.Well {
-		state = "well"
+		state = "healthy"
 	}
 	fmt.Fprintf(w, "The cluster is %s. %s\n\n", state, tolerance(s))
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
@@ -77,14 +77,14 @@ func describeArchive(s control.Survey) string {
 func printHealings(w io.Writer, n control.SurveyedNode) {
 	earlier := max(len(n.Healings)-maxHealings, 0)
 	if earlier > 0 {
-		fmt.Fprintf(w, "\nearlier healings of %s: %d; --json shows all\n", repl.Visible(n.Name), earlier)
+		fmt.Fprintf(w, "\nearlier repairs of %s: %d; --json shows all\n", repl.Visible(n.Name), earlier)
 	}
 	for _, h := range n.Healings[earlier:] {
 		text := fmt.Sprintf("%s: %s at %s (%s: %s)", n.Name, h.Database, h.Time.Format(time.RFC3339), h.Kind, h.Reason)
 		if h.Acknowledged {
 			text += "; it had acknowledged writes with other results"
 		}
-		fmt.Fprintf(w, "\n healed: %s\n", repl.Visible(text))
+		fmt.Fprintf(w, "\n repaired: %s\n", repl.Visible(text))
 	}
 }
 

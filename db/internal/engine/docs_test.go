@@ -31,7 +31,7 @@ func TestManualTellsTheTruth(t *testing.T) {
 		}
 		return nil
 	}
-	count := checkRefusals(t, sqlManual, "What is refused", run) + checkRefusals(t, "DESIGN.md", "Rare refusals", run)
+	count := checkRefusals(t, sqlManual, "What is refused", run) + checkRefusals(t, sqlManual, "Rare refusals", run)
 	if count < 19 {
 		t.Errorf("the tables have %d rows", count)
 	}

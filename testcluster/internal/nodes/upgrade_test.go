@@ -66,7 +66,7 @@ func TestUpgrade(t *testing.T) {
 			c.awaitVoters(3)
 			mustRun(t, c.open(i), "insert into t values (1)")
 		}
-		want := "upgrade: 2 of 3 nodes contain execution version 12; missing: node "
+		want := "upgrade: 2 of 3 nodes contain execution version 12; missing: "
 		for i := range 3 {
 			c.Until("the report of the upgrade", func() error {
 				if got := c.statusOf(i, "upgrade"); !strings.HasPrefix(got, want) {

@@ -150,9 +150,9 @@ func checkCoverage(t *testing.T, total *tally) {
 	}
 }
 
-// TestExceptionsAreDocumented proves that the table in the design notes has one row for each exception, and no other.
+// TestExceptionsAreDocumented proves that the table in the manual has one row for each exception, and no other.
 func TestExceptionsAreDocumented(t *testing.T) {
-	manual, err := os.ReadFile("../../../db/internal/engine/DESIGN.md")
+	manual, err := os.ReadFile("../../../docs/sql.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -50,7 +50,7 @@ func TestRotateCommand(t *testing.T) {
 
 	nodes[2].Start()
 	nodes[2].EventuallyValue(int64(1), "select count(*) from t")
-	command(made, 0, []string{fmt.Sprintf("node %d had the key", away), "rsqld ca rotate"}, "remove", fmt.Sprint(away))
+	command(made, 0, []string{fmt.Sprintf("(node %d) had the key", away), "rsqld ca rotate"}, "remove", fmt.Sprint(away))
 }
 
 // TestRotationEndsOwnCredential proves that --finish succeeds with a credential that it makes invalid.

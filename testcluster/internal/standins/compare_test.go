@@ -147,9 +147,7 @@ var builds = map[string]string{
 func manual(t *testing.T) string {
 	page, err := os.ReadFile(filepath.Join(root, "docs", "move.md"))
 	check(t, err)
-	notes, err := os.ReadFile(filepath.Join(root, "db", "standin", "DESIGN.md"))
-	check(t, err)
-	return string(page) + string(notes)
+	return string(page)
 }
 
 // compare checks the results of the stand-ins, and notes the positions of the differences that it has seen.

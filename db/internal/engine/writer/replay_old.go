@@ -196,13 +196,11 @@ func defaultExpression(declared string) string {
 	return declared
 }
 
-// definitionTexts returns the first column of an internal query on the schema.
-func (w *Writer) definitionTexts(query string, args ...any) (texts []string, err error) {
-	err = w.Preparer.QueryDefinitions(query, func(row *sqlite.Stmt) error {
-		texts = append(texts, row.ColumnText(0))
-		return nil
-	}, args...)
-	return texts, err
+// noteHistory records a statement that has succeeded, for checkCascades.
+func (w *Writer) noteHistory(sql string) {
+	if !w.Follows(model.PlainDrops) {
+		w.migration.history = append(w.migration.history, sql)
+	}
 }
 
 // tracedCascade is a cascade with its tables in a lineage.

@@ -79,7 +79,7 @@ func (ad *Admin) goneAlready(node string, missing *fault.Error) (*session.Table,
 // withRemovalAdvice removes a member, and returns the advice that is displayed afterwards: a node that had the
 // authority's key can still sign certificates. It may get that key while the removal waits.
 func (ad *Admin) withRemovalAdvice(id raft.ID, remove func() *fault.Error) (*session.Table, *fault.Error) {
-	wasVoter := ad.replica.Status().Configuration.Voter(id)
+	wasVoter, name := ad.replica.Status().Configuration.Voter(id), ad.cluster.NameAndID(id)
 	if failed := remove(); failed != nil {
 		return nil, failed
 	}
@@ -88,8 +88,8 @@ func (ad *Admin) withRemovalAdvice(id raft.ID, remove func() *fault.Error) (*ses
 	if !wasVoter && !slices.ContainsFunc(slices.Concat(state.Members, state.Removed), hadKey) {
 		return &session.Table{}, nil
 	}
-	return rows.Encode(removalNote{fmt.Sprintf("node %d had the key that signs all certificates: "+
-		"unless you are sure that nobody else can read its disk, replace the key with `rsqld ca rotate`", id)}), nil
+	return rows.Encode(removalNote{name + " had the key that signs all certificates: " +
+		"unless you are sure that nobody else can read its disk, replace the key with `rsqld ca rotate`"}), nil
 }
 
 // admit implements the verb by which a member relays a join request.
