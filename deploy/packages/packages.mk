@@ -25,6 +25,13 @@ package-files: manual
 	@cd $(PACKAGE)/files && tar -czf ../rsqld_$(VERSION)_$(SYSTEM)_$(ARCH).tar.gz *
 	@$(if $(filter linux,$(SYSTEM)),$(call nfpm,$(PACKAGE)/files/rsqld,$(ARCH),$(PACKAGE),deb))
 	@rm -r $(PACKAGE)/files
+	@$(MAKE) --no-print-directory package-node
+
+# An archive of npm is a tar file of a directory named package, so this needs no Node.js.
+package-node:
+	@rm -rf $(PACKAGE)/package && mkdir -p $(PACKAGE)/package
+	@cp -R db/standin/node/. LICENSE $(PACKAGE)/package
+	@cd $(PACKAGE) && tar -czf rsqld-sqlite3-$(VERSION).tgz package && rm -r package
 
 CHECKSUMS = rsqld_$(VERSION)_checksums.txt
 COMMITTED = $(shell git log -1 --format=%ct)
@@ -60,4 +67,4 @@ release-context: release-programs
 	@cp $(RELEASE)/rsqld_linux_amd64_*/rsqld $(RELEASE)/image/rsqld-linux-amd64
 	@cp $(RELEASE)/rsqld_linux_arm64_*/rsqld $(RELEASE)/image/rsqld-linux-arm64
 
-.PHONY: manual package-files release-files release-programs release-image release-context
+.PHONY: manual package-files package-node release-files release-programs release-image release-context

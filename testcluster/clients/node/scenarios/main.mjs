@@ -13,6 +13,7 @@ import { Cluster } from "./nodes.mjs";
 /**
  * @typedef {object} Traits How a client differs from the rule.
  * @property {true} [python]
+ * @property {true} [integers] It sends a small whole number as an integer, as all those for Python do.
  * @property {true} [batches] It has no interactive transactions.
  * @property {true} [wraps] Even a single write is a transaction.
  * @property {true} [pushes] It rebuilds a table without a transaction, and its pragma would end with its stream.
@@ -24,9 +25,13 @@ const known = {
   "client": {},
   "drizzle": { wrongRename: true },
   "drizzle+push": { pushes: true },
+  "knex": { integers: true },
   "kysely": {},
+  "kysely+rsqld": {},
   "prisma": {},
+  "sequelize": { integers: true },
   "stateless": { batches: true },
+  "typeorm": { integers: true, wraps: true },
   "dbapi": { python: true, wraps: true },
   "libsql-client": { python: true, batches: true },
   "sqlalchemy": { python: true, wraps: true },
@@ -162,7 +167,8 @@ async function values(t) {
     assert.deepEqual(copies, [{ equal: 1 }]);
   });
   await each(t, "a number in a text column", async (c) => {
-    assert.equal(await store(c, 8001, "", allBytes), known[c.name].python ? "8001" : "8001.0");
+    const { python, integers } = known[c.name];
+    assert.equal(await store(c, 8001, "", allBytes), python || integers ? "8001" : "8001.0");
   });
 }
 

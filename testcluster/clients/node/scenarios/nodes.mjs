@@ -114,9 +114,21 @@ export class Cluster {
   /** startProxy replaces the balancer. The proxy must find the other nodes itself. */
   async startProxy() {
     this.#proxy = new Node(join(this.dir, "proxy"), await freeAddress());
-    await this.#proxy.run("proxy", this.nodes[0].address, `--fingerprint=${this.#admin.split("_").at(-3)}`);
+    await this.#proxy.run("proxy", this.nodes[0].address, this.#fingerprint);
     this.url = `http://${this.#proxy.address}`;
   }
+
+  /** withoutProxy kills the proxy, and starts it again after some work. @param {() => Promise<unknown>} work */
+  async withoutProxy(work) {
+    await this.#proxy?.kill();
+    try {
+      await work();
+    } finally {
+      await this.#proxy?.run("proxy", this.nodes.map((node) => node.address).join(), this.#fingerprint);
+    }
+  }
+
+  get #fingerprint() { return `--fingerprint=${this.#admin.split("_").at(-3)}`; }
 
   async stop() {
     await this.#proxy?.kill();

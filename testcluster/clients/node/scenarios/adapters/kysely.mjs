@@ -1,6 +1,7 @@
 // @ts-check
 import assert from "node:assert/strict";
 import { LibsqlDialect } from "@libsql/kysely-libsql";
+import { dialect } from "@rsqld/sqlite3/kysely";
 import { Kysely, sql } from "kysely";
 import { Migrator } from "kysely/migration";
 import { migration } from "../contract.mjs";
@@ -38,11 +39,20 @@ const rebuild = (version, isRemote) => ({
   },
 });
 
+/** With rsqld's own dialect, the pragma lasts, so the usual form works. @param {number} version */
+const usualRebuild = (version) => ({
+  up: (/** @type {Kysely<any>} */ db) =>
+    run(db, "PRAGMA foreign_keys=off", ...migration(version), "PRAGMA foreign_keys=on"),
+});
+
 /** @type {import("../contract.mjs").Open} */
-export async function open({ url, authToken, path }) {
+export async function open({ url, authToken, address, path, variant }) {
+  const isOwn = variant === "rsqld";
+  const chosen = isOwn && !path ? dialect({ url: address }) : new LibsqlDialect({ url, authToken });
   /** @type {Kysely<any>} */
-  const db = new Kysely({ dialect: new LibsqlDialect({ url, authToken }) });
-  const provider = { getMigrations: async () => Object.fromEntries([1, 2, 3].map((v) => [v, rebuild(v, !path)])) };
+  const db = new Kysely({ dialect: chosen });
+  const migrations = Object.fromEntries([1, 2, 3].map((v) => [v, isOwn ? usualRebuild(v) : rebuild(v, !path)]));
+  const provider = { getMigrations: async () => migrations };
   return {
     ...statements(db),
     accounts: () => db.selectFrom("account").selectAll().orderBy("id").execute(),
