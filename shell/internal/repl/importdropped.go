@@ -10,7 +10,8 @@ import (
 // dropped counts the rows that an existing table drops without an error.
 type dropped struct {
 	// kind is "table" or "view", or empty for a new table. SQLite counts no changes for the triggers of a view.
-	kind string
+	kind      string
+	isVirtual bool
 	// ignored counts the rows that were not stored. The first one is in a line from first to last.
 	ignored     int64
 	first, last int
@@ -54,6 +55,8 @@ func (m *importer) watchDropped(ctx context.Context) error {
 	d := &m.dropped
 	err := m.shell.query(ctx, "strong", func(row []any) {
 		d.kind, d.replaces = plainText(row[0], ""), replacesRows(plainText(row[1], ""))
+		module, _ := sqltext.Module(plainText(row[1], ""))
+		d.isVirtual = module != ""
 	}, definitionSQL, m.order.table)
 	if err == nil && d.replaces {
 		d.before, err = m.countRows(ctx)
