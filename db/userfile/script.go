@@ -73,6 +73,12 @@ func (l *Lines) Next() (string, error) {
 	}
 }
 
+// HasLine reports whether Next can return without waiting for the source.
+func (l *Lines) HasLine() bool {
+	buffered, _ := l.r.Peek(l.r.Buffered()) // buffered bytes are always available
+	return l.ends != "" && bytes.IndexByte(buffered, '\n') >= 0
+}
+
 // appendLine appends the bytes up to the next possible line end. CR LF is one.
 func (l *Lines) appendLine(line []byte) ([]byte, error) {
 	ends := cmp.Or(l.ends, "\r\n")

@@ -32,6 +32,9 @@
 // Errors of the dump are therefore found before the cluster changes. If the script turns out to contain anything that a
 // dump does not, or to use an object of the cluster, it runs on the cluster statement by statement instead.
 //
+// The rows of such parts and those of .import go through a feeder. Its requests grow while nobody else writes to the
+// database, because each commit writes all pages of an index that it has changed.
+//
 // Scripts and the files of .restore may be compressed with gzip. If the first line end outside of quotes is CR LF, as
 // in a file saved on Windows, each CR LF is read as LF. If it is LF, string literals keep every CR.
 //

@@ -114,7 +114,7 @@ func findHabit(line string) (found habit, args string, ok bool) {
 	}
 	for _, h := range habits {
 		n := len(h.typed)
-		if len(line) >= n && strings.EqualFold(line[:n], h.typed) &&
+		if len(line) >= n && line[0]|' ' == h.typed[0]|' ' && strings.EqualFold(line[:n], h.typed) &&
 			(len(line) == n || line[n] == ' ' || h.typed[n-1] == ' ') {
 			return h, strings.TrimSpace(line[n:]), true
 		}

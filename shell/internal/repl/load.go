@@ -141,16 +141,16 @@ func (s *Shell) takeDumped(ctx context.Context, statement Statement) error {
 	case sqltext.Rollback:
 		return s.refuseDump(ctx, statement, errDumpRolledBack)
 	}
-	form := parseDumpForm(statement.Text)
-	if !l.footprint.add(form) {
+	dumped := l.shapes.shapeOf(statement)
+	if !l.footprint.add(dumped.form) {
 		if l.footprint.tables && !strings.HasSuffix(statement.Text, ";") { // the file may be truncated in any word
 			return s.refuseDump(ctx, statement, errIncompleteDump)
 		}
 		return s.releaseAndRun(ctx, statement)
 	}
-	err := l.stage(ctx, statement)
+	err := l.stage(ctx, dumped)
 	if _, is := errors.AsType[*driver.Error](err); is {
-		l.footprint.addFailed(form)
+		l.footprint.addFailed(dumped.form)
 		return s.refuseDump(ctx, statement, err)
 	}
 	if err == nil {

@@ -132,7 +132,7 @@ func (c *plainCluster) step(stmt *sqlite.Stmt, args []any) (rows [][]any, used i
 		if err != nil || !more {
 			return rows, used, err
 		}
-		row, _ := valuesOf(stmt, stmt.ColumnCount())
+		row, _ := appendValues(nil, stmt, stmt.ColumnCount())
 		rows = append(rows, row)
 	}
 }

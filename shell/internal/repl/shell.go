@@ -290,25 +290,40 @@ func (s *Shell) lines(script *userfile.Lines) (next func() (string, error), stop
 		line string
 		err  error
 	}
-	lines, done := make(chan read), make(chan struct{})
+	// Lines that have arrived together are passed together, because a switch of goroutines takes longer than a row of a dump.
+	parts, done := make(chan []read), make(chan struct{})
 	go func() {
 		for err := error(nil); err == nil; {
-			var line string
-			line, err = script.NextSQL()
+			var part []read
+			for len(part) == 0 || err == nil && script.HasLine() {
+				var line string
+				line, err = script.NextSQL()
+				part = append(part, read{line, err})
+			}
 			select {
-			case lines <- read{line, err}:
+			case parts <- part:
 			case <-done:
 				return
 			}
 		}
 	}()
+	var part []read
 	next = func() (string, error) {
+		if len(part) == 0 {
+			select {
+			case part = <-parts:
+			case <-s.Interrupts:
+				return "", errInterrupted
+			}
+		}
 		select {
-		case r := <-lines:
-			return r.line, r.err
 		case <-s.Interrupts:
 			return "", errInterrupted
+		default:
 		}
+		r := part[0]
+		part = part[1:]
+		return r.line, r.err
 	}
 	return next, func() { close(done) }
 }

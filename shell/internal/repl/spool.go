@@ -2,11 +2,12 @@ package repl
 
 import (
 	"bufio"
-	"encoding/gob"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"iter"
 	"os"
+	"strings"
 )
 
 // maxSpool is the maximum size of the statements in a spool, in bytes. No transaction is that large. Only tests change it.
@@ -14,10 +15,9 @@ var maxSpool = 256 << 20
 
 // spool stores statements in a file, so that those of a pipe can be read again.
 type spool struct {
-	file    *os.File
-	writer  *bufio.Writer
-	encoder *gob.Encoder
-	size    int
+	file   *os.File
+	writer *bufio.Writer
+	size   int
 	// full is set if statements were dropped because of maxSpool.
 	full bool
 }
@@ -28,8 +28,7 @@ func newSpool(path string) (*spool, error) {
 	if err != nil {
 		return nil, err
 	}
-	writer := bufio.NewWriterSize(file, 64<<10)
-	return &spool{file: file, writer: writer, encoder: gob.NewEncoder(writer)}, nil
+	return &spool{file: file, writer: bufio.NewWriterSize(file, 64<<10)}, nil
 }
 
 func (s *spool) add(statement Statement) error {
@@ -37,7 +36,9 @@ func (s *spool) add(statement Statement) error {
 		return nil
 	}
 	s.size += len(statement.Text)
-	if err := s.encoder.Encode(statement); err != nil {
+	head := binary.AppendUvarint(s.writer.AvailableBuffer(), uint64(statement.Line))
+	_, _ = s.writer.Write(binary.AppendUvarint(head, uint64(len(statement.Text)))) // the next call returns its error
+	if _, err := s.writer.WriteString(statement.Text); err != nil {
 		return fmt.Errorf("writing a temporary copy of the script: %w", err)
 	}
 	return nil
@@ -50,9 +51,9 @@ func (s *spool) all() iter.Seq2[Statement, error] {
 		if err == nil {
 			_, err = s.file.Seek(0, io.SeekStart)
 		}
-		for decoder := gob.NewDecoder(s.file); err == nil; {
+		for reader := bufio.NewReader(s.file); err == nil; {
 			var statement Statement
-			if err = decoder.Decode(&statement); err == nil && !yield(statement, nil) {
+			if statement, err = readSpooled(reader); err == nil && !yield(statement, nil) {
 				return
 			}
 		}
@@ -60,6 +61,23 @@ func (s *spool) all() iter.Seq2[Statement, error] {
 			yield(Statement{}, fmt.Errorf("reading the temporary copy of the script: %w", err))
 		}
 	}
+}
+
+// readSpooled reads the line, the length and the text of a statement. It returns io.EOF only after the last one.
+func readSpooled(reader *bufio.Reader) (Statement, error) {
+	line, err := binary.ReadUvarint(reader)
+	if err != nil {
+		return Statement{}, err
+	}
+	var text strings.Builder
+	length, err := binary.ReadUvarint(reader)
+	if err == nil {
+		_, err = io.CopyN(&text, reader, int64(length))
+	}
+	if err == io.EOF {
+		err = io.ErrUnexpectedEOF
+	}
+	return Statement{Text: text.String(), Line: int(line)}, err
 }
 
 func (s *spool) close() error { return s.file.Close() }

@@ -2,6 +2,7 @@ package repl
 
 import (
 	"errors"
+	"strconv"
 	"strings"
 
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -38,15 +39,22 @@ func openStaged(path string, m sqlite.Mathematics) (*stagedConn, error) {
 	return &stagedConn{Conn: conn}, nil
 }
 
+// stagingCache is the size of the page cache of a dump's database. An index is sorted in pieces of this size.
+const stagingCache = 32 << 20
+
 // stagingOptions returns the options of a database that is deleted after any error and needs no durability. Like
-// sqlite3 it executes the dump without restrictions, except that it cannot attach files.
+// sqlite3 it executes the dump without restrictions, except that it cannot attach files. It has the format of a cluster,
+// so that a restore need not write it again.
 func stagingOptions() sqlite.Options {
 	return sqlite.Options{
 		Create: true, UniformLike: true, WatchLike: sqlite.WatchDefinitions,
-		Limits: []sqlite.LimitValue{{Limit: sqlite.LimitAttached, Value: 0}},
+		CacheBytes: stagingCache,
+		Limits:     []sqlite.LimitValue{{Limit: sqlite.LimitAttached, Value: 0}},
 		Pragmas: []sqlite.Pragma{
 			{Name: "journal_mode", Value: "off", Want: "off"},
 			{Name: "synchronous", Value: "off", Want: "0"},
+			{Name: "page_size", Value: strconv.Itoa(sqlite.PageSize)},
+			{Name: "auto_vacuum", Value: "2", Want: "2"},
 			{Name: "foreign_keys", Value: "off", Want: "0"},
 			{Name: "trusted_schema", Value: "off", Want: "0"},
 		},
@@ -54,26 +62,27 @@ func stagingOptions() sqlite.Options {
 }
 
 // execDumped executes a statement of the dump.
-func (c *stagedConn) execDumped(sql string) error {
-	if err := c.noteDefinition(sql); err != nil {
+func (c *stagedConn) execDumped(statement shaped) error {
+	if err := c.noteDefinition(statement.Text); err != nil {
 		return err
 	}
 	if !c.hasPatterns {
-		return c.Exec(sql)
+		return statement.execute(c.Conn)
 	}
-	strict := c.withoutResolution(sql)
-	err := c.Exec(strict)
+	strict := statement
+	strict.Text, strict.shape = c.withoutResolution(statement.Text), c.withoutResolution(statement.shape)
+	err := strict.execute(c.Conn)
 	c.hasMatchedBlob = c.TakeBlobMatch() || c.hasMatchedBlob
 	failed, is := errors.AsType[*sqlite.Error](err)
 	switch {
 	case !is || failed.Code != sqlite.CodeConstraint || c.Autocommit():
 		return err
 	case !c.hasMatchedBlob: // the conflict is the dump's own
-		return c.Exec(sql)
+		return statement.execute(c.Conn)
 	}
 	c.SetUniformLike(false)
 	defer c.SetUniformLike(true)
-	if err = c.Exec(strict); err == nil {
+	if err = strict.execute(c.Conn); err == nil {
 		c.hasSkippedBlobs = true
 	}
 	return err
