@@ -41,6 +41,8 @@ type Config struct {
 	// GuardSpace empties the write-ahead log if the disk is getting too small for it.
 	GuardSpace func(*txn.Hold)
 	Room       *room.Room
+	// CacheBytes is the size of the writer's page cache.
+	CacheBytes int
 
 	// The following fields belong to the node.
 
@@ -48,6 +50,7 @@ type Config struct {
 	// Turns limits the long writes that compute at the same time. Reads have other turns, because one step of a write
 	// can take seconds.
 	Turns  *share.Pool
+	Caches *CacheLender
 	Counts *Counts
 	Log    *slog.Logger
 }
