@@ -22,7 +22,8 @@ func (c *call) admit(body []byte) error {
 	counts := shape.Of(body)
 	statements, arguments := counts.Outer[0]+1, counts.Outer[1]+counts.Members
 	if statements > c.MaxStatements {
-		return fmt.Errorf("%w: a request holds %d and may hold %d (limit max_statements): send several", errManyStatements, statements, c.MaxStatements)
+		return fmt.Errorf("%w: a request holds %d and may hold %d (limit max_statements): send several; "+
+			"to load rows, put 1,000 into each INSERT", errManyStatements, statements, c.MaxStatements)
 	}
 	return c.hold(statementBytes*statements + argumentBytes*arguments)
 }

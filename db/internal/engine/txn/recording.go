@@ -1,6 +1,8 @@
 package txn
 
 import (
+	"fmt"
+
 	"github.com/rsqld/rsqld/db/internal/command"
 	"github.com/rsqld/rsqld/db/internal/command/commandpb"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -28,7 +30,8 @@ func (r *recording) checkSize(step *commandpb.Step) error {
 		return model.TooLarge("log.max_entry", command.MaxBytes, "bytes of statements and arguments in one transaction")
 	}
 	if len(r.steps) >= command.MaxStatements {
-		return model.TooLarge("max_statements", command.MaxStatements, "statements that write in one transaction")
+		return fmt.Errorf("%w; to load rows, put 1,000 into each INSERT, and use no transaction",
+			model.TooLarge("max_statements", command.MaxStatements, "statements that write in one transaction"))
 	}
 	return nil
 }
