@@ -182,6 +182,9 @@ func (j *jsonReader) scan(keep bool) error {
 	j.text, j.marks = j.text[:0], j.marks[:0]
 	depth, quoted, escaped := 0, false, false
 	for begun := false; depth > 0 || quoted || !begun || !j.ends(); begun = true {
+		if quoted && !escaped {
+			j.takePlain(keep)
+		}
 		b, err := j.readByte()
 		switch {
 		case (err == io.EOF || quoted && b == '\n') && !keep:
@@ -220,6 +223,25 @@ func (j *jsonReader) scan(keep bool) error {
 		}
 	}
 	return nil
+}
+
+// takePlain consumes the buffered bytes of a string up to the first one with a meaning, which saves a call for each.
+func (j *jsonReader) takePlain(keep bool) {
+	run, _ := j.r.Peek(j.r.Buffered()) // cannot fail
+	if keep {                          // add makes room, and reports the limit
+		run = run[:min(len(run), max(0, min(cap(j.text), j.limit)-len(j.text)))]
+	}
+	for i, b := range run {
+		if b == '"' || b == '\\' || b == '\n' || b == '\r' {
+			run = run[:i]
+			break
+		}
+	}
+	if keep {
+		j.text = append(j.text, run...)
+	}
+	_, _ = j.r.Discard(len(run))
+	j.offset += int64(len(run))
 }
 
 // ends reports whether a number or a word ends before the next byte.

@@ -355,21 +355,28 @@ func (j *jsonFile) eachRow(source Source, visit func(Row) error) error {
 			absent[i] = Default(column.Default)
 		}
 	}
+	textual := make([]bool, len(j.Columns))
+	for _, f := range j.members {
+		if f.position != noColumn {
+			textual[f.position] = j.Columns[f.position].text() || f.target != nil && f.target.text()
+		}
+	}
 	return j.eachObject(source, func(o object) error {
 		copy(values, absent)
 		for _, m := range o.members {
 			if f := j.members[m.name]; f.position != noColumn {
-				values[f.position] = j.value(f, m.value)
+				values[f.position] = j.value(f, m.value, textual[f.position])
 			}
 		}
 		return visit(Row{values, o.line, o.number})
 	})
 }
 
-func (j *jsonFile) value(f *field, raw []byte) any {
+// value converts a member. textual reports that its column is for texts.
+func (j *jsonFile) value(f *field, raw []byte, textual bool) any {
 	value := jsonValue(raw)
 	text, isText := value.(string)
-	switch textual := j.Columns[f.position].text() || f.target != nil && f.target.text(); {
+	switch {
 	case value == nil || isText && j.isNull(text):
 		return nil
 	case f.binary && raw[0] == '"' && isHex(text):
