@@ -108,7 +108,8 @@ func (m *importer) read(ctx context.Context, emit func(insertion) error) error {
 			plain.SQL, plain.rows = next.SQL, next.rows
 		}
 		batch = &importBatch{
-			args: make([]any, 0, len(batch.args)), rows: make([]position, 0, next.rows), begin: batch.end, end: batch.end,
+			args: make([]any, 0, len(batch.args)), rows: make([]position, 0, next.rows),
+			begin: batch.end, end: batch.end,
 		}
 		return emit(next)
 	}
@@ -172,8 +173,8 @@ func (m *importer) divide(ctx context.Context, args []any, rows []position, inTr
 	return insert(args[half*len(m.plan.Columns):], rows[half:])
 }
 
-// insertSQL returns the INSERT for the values of some rows, and its arguments. Full batches without defaults have the same text,
-// so that nodes can use a prepared statement.
+// insertSQL returns the INSERT for the values of some rows, and its arguments. Full batches without defaults have
+// the same text, so that nodes can use a prepared statement.
 func (m *importer) insertSQL(values []any) (sql string, args []any) {
 	var names []string
 	for _, column := range m.plan.Columns {
@@ -206,11 +207,12 @@ func isDefault(value any) bool {
 // defaultKeywords are the words that have a value as the default of a column.
 var defaultKeywords = []string{"null", "true", "false", "current_time", "current_date", "current_timestamp"}
 
-// defaultExpression returns the default of a column as an expression, because VALUES has no keyword for it. As a default, a name
-// is a text.
+// defaultExpression returns the default of a column as an expression, because VALUES has no keyword for it. As a
+// default, a name is a text.
 func defaultExpression(definition string) string {
 	first := sqltext.First(definition)
-	if name, is := first.Name(); is && first.Text == definition && !slices.Contains(defaultKeywords, sqltext.FoldName(definition)) {
+	name, is := first.Name()
+	if is && first.Text == definition && !slices.Contains(defaultKeywords, sqltext.FoldName(definition)) {
 		return "'" + strings.ReplaceAll(name, "'", "''") + "'"
 	}
 	return "(" + definition + "\n)" // it may end with a comment

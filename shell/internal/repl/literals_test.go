@@ -59,7 +59,9 @@ func compareShaped(t *testing.T, statements ...string) {
 		return lines
 	}
 	var shapes shaper
-	got := outcome(func(conn *sqlite.Conn, sql string) error { return shapes.shapeOf(Statement{Text: sql}).execute(conn) })
+	got := outcome(func(conn *sqlite.Conn, sql string) error {
+		return shapes.shapeOf(Statement{Text: sql}).execute(conn)
+	})
 	want := outcome((*sqlite.Conn).Exec)
 	for i := range min(len(got), len(want)) {
 		if got[i] != want[i] {
@@ -78,8 +80,9 @@ func rowOfLiteral(literal string) string {
 func TestBoundLiterals(t *testing.T) {
 	var shapes shaper
 	statements := []string{
-		rowOfLiteral("13"), "INSERT INTO t VALUES(1);", "INSERT INTO missing VALUES(1);", "INSERT INTO t(a) VALUES(1),(2.5)",
-		"INSERT OR IGNORE INTO t(n) VALUES(13),(14);", "INSERT INTO t(a) SELECT ? UNION VALUES(5);", "INSERT INTO t(a) VALUES(",
+		rowOfLiteral("13"), "INSERT INTO t VALUES(1);", "INSERT INTO missing VALUES(1);",
+		"INSERT INTO t(a) VALUES(1),(2.5)", "INSERT INTO t(a) VALUES(",
+		"INSERT OR IGNORE INTO t(n) VALUES(13),(14);", "INSERT INTO t(a) SELECT ? UNION VALUES(5);",
 		"INSERT INTO t(a) VALUES(0)" + strings.Repeat(",(1)", maxLiterals),
 	}
 	for isBound, literals := range map[bool][]string{true: boundLiterals, false: compiledLiterals} {
@@ -97,7 +100,8 @@ func TestBoundLiterals(t *testing.T) {
 func TestRowsShareTheirShape(t *testing.T) {
 	var shapes shaper
 	for _, literal := range []string{"1", "-2.5", "1.2345678901234567891e-5", "'a'", "x'00'", "NULL"} {
-		if got := shapes.shapeOf(Statement{Text: rowOfLiteral(literal)}).shape; got != "INSERT INTO t VALUES(?,?,?,?,?)" {
+		got := shapes.shapeOf(Statement{Text: rowOfLiteral(literal)}).shape
+		if got != "INSERT INTO t VALUES(?,?,?,?,?)" {
 			t.Errorf("%s has the shape %q", literal, got)
 		}
 	}

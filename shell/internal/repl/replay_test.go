@@ -1,8 +1,11 @@
 package repl
 
 import (
+	"io"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -190,5 +193,24 @@ func TestDumpWithInvalidName(t *testing.T) {
 	told, err := newCluster(t).load(frame("CREATE TABLE t(Stra\xdfe);\nINSERT INTO t VALUES(1);\n"), Options{})
 	if err == nil || !strings.Contains(told, `"t" is not UTF-8: convert the dump, or use`) {
 		t.Errorf("%v: %s", err, told)
+	}
+}
+
+// A dump is uploaded as it was built only if its statements have checked all that a cluster needs.
+func TestFreshDumps(t *testing.T) {
+	for dump, want := range map[string]bool{
+		otherTables: true,
+		"PRAGMA defer_foreign_keys=TRUE; PRAGMA user_version=3;" + otherTables: true,
+		"PRAGMA encoding='UTF-16le';" + otherTables:                            false,
+		"PRAGMA main.ignore_check_constraints(1);" + otherTables:               false,
+		"CREATE VIRTUAL TABLE f USING fts5(x);":                                false,
+		"CREATE TABLE t(a CHECK (a LIKE 'a%'));":                               false,
+	} {
+		job := &restoreJob{source: "-", status: map[string]string{"arithmetic": sqlite.Newest.Arithmetic()}}
+		progress := newProgress(io.Discard, false, time.Now, "restore", 0)
+		err := job.executeDump(t.Context(), progress, strings.NewReader(dump), filepath.Join(t.TempDir(), "db"), nil)
+		if err != nil || job.isFresh != want {
+			t.Errorf("%.50q: isFresh is %t: %v", dump, job.isFresh, err)
+		}
 	}
 }

@@ -290,7 +290,8 @@ func (s *Shell) lines(script *userfile.Lines) (next func() (string, error), stop
 		line string
 		err  error
 	}
-	// Lines that have arrived together are passed together, because a switch of goroutines takes longer than a row of a dump.
+	// Lines that have arrived together are passed together, because a switch of goroutines takes longer than a
+	// row of a dump.
 	parts, done := make(chan []read), make(chan struct{})
 	go func() {
 		for err := error(nil); err == nil; {

@@ -43,8 +43,8 @@ func openStaged(path string, m sqlite.Mathematics) (*stagedConn, error) {
 const stagingCache = 32 << 20
 
 // stagingOptions returns the options of a database that is deleted after any error and needs no durability. Like
-// sqlite3 it executes the dump without restrictions, except that it cannot attach files. It has the format of a cluster,
-// so that a restore need not write it again.
+// sqlite3 it executes the dump without restrictions, except that it cannot attach files. It has the format of a
+// cluster, so that a restore need not write it again.
 func stagingOptions() sqlite.Options {
 	return sqlite.Options{
 		Create: true, UniformLike: true, WatchLike: sqlite.WatchDefinitions,

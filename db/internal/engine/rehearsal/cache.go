@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// maxLoans is the number of writers that can have a larger cache at the same time. A database has one long write at a
-	// time, so no tenant can take all.
+	// maxLoans is the number of writers that can have a larger cache at the same time. A database has one long
+	// write at a time, so no tenant can take all.
 	maxLoans = 2
 	// roomPerLoan is how many times the memory for requests must have room for a loan. The pages count as the memory of
 	// the write, which must not fail because of them, or make other requests fail.

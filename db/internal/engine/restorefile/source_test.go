@@ -1,7 +1,10 @@
 package restorefile
 
 import (
+	"bytes"
+	"crypto/sha256"
 	"errors"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -27,6 +30,31 @@ func TestEditedDefinitions(t *testing.T) {
 		got, err := model.QueryInt(conn, count)
 		if err := errors.Join(err, conn.Close()); err != nil || got != 622 {
 			t.Errorf("after %s, the numbers of objects and rows are %d: %v", edit, got, err)
+		}
+	}
+}
+
+// A fresh file is used as it is, unless its free pages could show what was dropped.
+func TestFreshFiles(t *testing.T) {
+	const table = "pragma auto_vacuum=2; create table t(a); insert into t values('kept');"
+	const dropped = "create table u(a); insert into u values(printf('%.9000c secret', 'x')); drop table u"
+	for sql, isRewritten := range map[string]bool{table: false, table + dropped: true} {
+		source := plainFile(t, sql)
+		before, err := os.ReadFile(source)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r, err := RestoreOptions{IsFresh: true}.Prepare(t.Context(), source, filepath.Join(t.TempDir(), "prepared"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		after, err := os.ReadFile(r.Path)
+		if err := errors.Join(err, CheckRestorable(t.Context(), r.Path, model.Newest())); err != nil {
+			t.Fatal(err)
+		}
+		if bytes.Equal(before, after) == isRewritten || bytes.Contains(after, []byte("secret")) ||
+			r.SHA256 != sha256.Sum256(after) || r.Tables != 1 {
+			t.Errorf("%s: %d bytes become %d with %d tables", sql, len(before), len(after), r.Tables)
 		}
 	}
 }
