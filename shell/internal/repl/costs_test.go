@@ -2,6 +2,7 @@ package repl
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -113,9 +114,10 @@ const keyedTable = "DROP TABLE IF EXISTS t; CREATE TABLE t(id INTEGER PRIMARY KE
 func TestCostsStayFlat(t *testing.T) {
 	withLoadedNode(t, func(n *loadedNode) {
 		const keyBytes, mostForEachPage = 250, 5
+		ofDefault := make(map[int]int64)
 		for _, database := range []string{"default", "named"} {
 			client := n.open(database)
-			for _, rows := range []int{10_000, 50_000} {
+			for _, rows := range []int{10_000, 120_000} {
 				n.run(client, keyedTable)
 				logged, temporary := n.logged.Load(), n.temporary.Load()
 				n.run(client, ".import '"+keyedFile(n.T, rows, keyBytes)+"' t")
@@ -124,6 +126,10 @@ func TestCostsStayFlat(t *testing.T) {
 				n.Logf("%d rows in %s: %d pages, %d written", rows, database, pages, logged)
 				if logged < pages || logged > mostForEachPage*pages {
 					n.Errorf("%d rows in %s have %d pages, for which the node writes %d", rows, database, pages, logged)
+				}
+				ofDefault[rows] = cmp.Or(ofDefault[rows], logged)
+				if logged > ofDefault[rows]*5/4 {
+					n.Errorf("%d rows in %s take %d pages, and in default %d", rows, database, logged, ofDefault[rows])
 				}
 				if temporary > 0 {
 					n.Errorf("%d rows in %s take %d bytes of statement journals", rows, database, temporary)
