@@ -169,3 +169,15 @@ func seededReals(count int) (literals []string) {
 	}
 	return literals
 }
+
+// A time limit makes the requests smaller, but an operator's cancellation ends the load.
+func TestCancelledRequestIsNotRepeated(t *testing.T) {
+	for message, want := range map[string]bool{
+		"interrupted: cancelled by the client":               false,
+		"interrupted: the transaction was open for too long": true,
+	} {
+		if got := smallerMaySucceed(&driver.Error{Class: driver.ClassCancelled, Message: message}); got != want {
+			t.Errorf("%q is repeated: %t", message, got)
+		}
+	}
+}

@@ -200,11 +200,17 @@ func TestDumpWithInvalidName(t *testing.T) {
 func TestFreshDumps(t *testing.T) {
 	for dump, want := range map[string]bool{
 		otherTables: true,
-		"PRAGMA defer_foreign_keys=TRUE; PRAGMA user_version=3;" + otherTables: true,
-		"PRAGMA encoding='UTF-16le';" + otherTables:                            false,
-		"PRAGMA main.ignore_check_constraints(1);" + otherTables:               false,
-		"CREATE VIRTUAL TABLE f USING fts5(x);":                                false,
-		"CREATE TABLE t(a CHECK (a LIKE 'a%'));":                               false,
+		"PRAGMA defer_foreign_keys=TRUE; PRAGMA user_version=3;" + otherTables:                                     true,
+		"PRAGMA encoding='UTF-16le';" + otherTables:                                                                false,
+		"PRAGMA main.ignore_check_constraints(1);" + otherTables:                                                   false,
+		"DROP TABLE IF EXISTS t; CREATE TABLE t(a); INSERT INTO t VALUES(1);":                                      true,
+		"CREATE TABLE t(a); INSERT INTO t VALUES(1); DROP TABLE IF EXISTS t; CREATE TABLE u(a);":                   false,
+		"CREATE TABLE t(a); INSERT INTO t VALUES(1); UPDATE t SET a = NULL;":                                       false,
+		"CREATE TABLE t(a); INSERT OR REPLACE INTO t VALUES(1);":                                                   false,
+		"CREATE TABLE t(a UNIQUE ON CONFLICT REPLACE);":                                                            false,
+		"CREATE TABLE t(a); CREATE TRIGGER r AFTER INSERT ON t BEGIN DELETE FROM t; END; INSERT INTO t VALUES(1);": false,
+		"CREATE VIRTUAL TABLE f USING fts5(x);":                                                                    false,
+		"CREATE TABLE t(a CHECK (a LIKE 'a%'));":                                                                   false,
 	} {
 		job := &restoreJob{source: "-", status: map[string]string{"arithmetic": sqlite.Newest.Arithmetic()}}
 		progress := newProgress(io.Discard, false, time.Now, "restore", 0)
