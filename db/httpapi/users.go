@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/rsqld/rsqld/db/control"
-	"github.com/rsqld/rsqld/db/httpapi/internal/jsontext"
+	"github.com/rsqld/rsqld/db/httpapi/internal/shape"
 	"github.com/rsqld/rsqld/transport/identity"
 )
 
@@ -141,7 +141,7 @@ func userOptions(action, user string, options namespaceOptions, known []string) 
 		case !slices.Contains(known, name):
 			return o, badRequest("there is no option %.64q, and nothing was changed: the options of this request are %q",
 				name, known)
-		case json.Unmarshal(options[name], &value) != nil || jsontext.Check(options[name]) != nil:
+		case json.Unmarshal(options[name], &value) != nil || shape.CheckText(options[name]) != nil:
 			return o, badRequest("the option %s is not a string, and nothing was changed", name)
 		}
 		args = append(args, name+"="+value)

@@ -2,6 +2,7 @@ package repl
 
 import (
 	"encoding/hex"
+	"encoding/json/jsontext"
 	"math"
 	"regexp"
 	"strconv"
@@ -119,8 +120,6 @@ func infinity(f float64) string {
 	return "9.0e+999"
 }
 
-const hexDigits = "0123456789abcdef"
-
 // appendJSON appends a value as JSON. Blobs become strings of hexadecimal digits. Bytes that are not valid UTF-8 become
 // U+FFFD.
 func appendJSON(dst []byte, v any) []byte {
@@ -138,22 +137,6 @@ func appendJSON(dst []byte, v any) []byte {
 }
 
 func appendJSONString(dst []byte, text string) []byte {
-	dst = append(dst, '"')
-	for _, r := range text {
-		switch {
-		case r == '"' || r == '\\':
-			dst = append(dst, '\\', byte(r))
-		case r == '\n':
-			dst = append(dst, `\n`...)
-		case r == '\r':
-			dst = append(dst, `\r`...)
-		case r == '\t':
-			dst = append(dst, `\t`...)
-		case r < 0x20 || r == 0x7f:
-			dst = append(dst, '\\', 'u', '0', '0', hexDigits[r>>4], hexDigits[r&15])
-		default:
-			dst = utf8.AppendRune(dst, r)
-		}
-	}
-	return append(dst, '"')
+	dst, _ = jsontext.AppendQuote(dst, text) // it only reports the replaced bytes
+	return dst
 }

@@ -81,7 +81,7 @@ func TestUpgrade(t *testing.T) {
 		if lines, err := control(t, c.open(2), "nodes"); err != nil || strings.Count(fmt.Sprint(lines), db.Version+"+12 ") != 2 || strings.Count(fmt.Sprint(lines), db.Version+"+11 ") != 1 {
 			t.Errorf("nodes: %q, %v", lines, err)
 		}
-		refuses(t, c.open(0), "start the new program on node ", "upgrade")
+		refuses(t, c.open(0), "start the new program on n3 (node 3)", "upgrade")
 		expectError(t, c.open(0), driver.Request{SQL: "select casefold(a) from t"}, "no such function")
 		refuses(t, c.open(0), "restore a backup in a new cluster of that release", "upgrade", "back")
 		c.awaitExecution(11, 0, 1, 2)

@@ -35,24 +35,12 @@ func (s *stream) index() uint64 {
 // nameIndex begins a request that names an index, or zero. A transaction needs only one check, and the response to its
 // COMMIT must have the index of that write.
 func (s *stream) nameIndex(named uint64) {
-	s.requireIndex(named)
+	s.conn.AddMinIndex(named)
 	switch continues := s.conn.Transaction() != driver.TxNone || s.lost != nil || s.lone != nil; {
 	case !continues:
 		s.named = namedIndex{unchecked: named}
 	case s.named.unchecked != 0:
 		s.named.unchecked = named
-	}
-}
-
-// requireIndex makes the reads of the stream see an index, if any, and what they had to see before. The session gets
-// the named index even if it is lower, so that the node can report its loss.
-func (s *stream) requireIndex(named uint64) {
-	if named == 0 {
-		return
-	}
-	before := s.conn.Index()
-	if s.conn.SetMinIndex(named); s.conn.Index() < before {
-		s.conn.SetMinIndex(before)
 	}
 }
 
@@ -68,7 +56,7 @@ func (s *stream) askForIndex(ctx context.Context, sql string) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	s.requireIndex(s.named.unchecked)
+	s.conn.AddMinIndex(s.named.unchecked)
 	results, err := s.conn.Execute(ctx, driver.Request{SQL: readSchema, Level: driver.LevelSession})
 	if err == nil {
 		err = results.Close()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/sqltext"
+	"github.com/rsqld/rsqld/transport/wire"
 )
 
 // In a proxy, the driver keeps the requests of a transaction, and repeats them after a failover. The commit then has
@@ -71,13 +72,12 @@ func (s *stream) setUpAlone(sql string) bool {
 	if h.Pragma() != "foreign_keys" || h.Schema != "" || !h.HasValue || !h.TurnsOn() || h.Tail.Rest() != "" {
 		return false
 	}
-	const requestedKeys traits = 16 << switchesShift // the switch that the pragma sets
-	const noLocalTime traits = 8 << switchesShift    // the switch with which a node would begin the session
+	const requestedKeys, noLocalTime traits = wire.SwitchRequestedKeys << switchesShift, wire.SwitchNoLocalTime << switchesShift
 	values := traitValues | traitForeignKeys | requestedKeys | noLocalTime.when(!s.conn.InUTC())
 	if err := s.conn.SetState(values.state()); err != nil {
 		panic(err) // state has encoded it
 	}
 	s.conn.SetMinIndex(index)
-	s.requireIndex(s.named.unchecked)
+	s.conn.AddMinIndex(s.named.unchecked)
 	return true
 }

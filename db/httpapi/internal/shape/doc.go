@@ -1,5 +1,5 @@
-// Package shape counts the parts of a JSON text without decoding it. A value of two bytes can need a hundred in memory, so the
-// protocols check their limits with these counts before they decode a body.
+// Package shape examines a JSON body before it is decoded. A value of two bytes can need a hundred in memory, so the
+// protocols check their limits with the counts of its parts.
 //
-// The package does not validate. For an invalid text, the counts include everything before the error.
+// The package does not report errors of the syntax. For an invalid text, the counts include everything before the error.
 package shape
