@@ -56,10 +56,10 @@ func benchCommand() command {
 			workload := choose(flags, "workload", "write", "kind of requests", []string{"write", "read", "mixed", "bulk", "tx", "create", "tpcb"})
 			txlock := choose(flags, "txlock", "deferred", "kind of transactions",
 				[]string{"deferred", "exclusive", "immediate", "concurrent"})
-			flags.IntVar(&o.clients, "clients", 8, "number of concurrent sessions, `N`")
+			flags.IntVar(&o.clients, "clients", 8, "use `N` concurrent sessions")
 			flags.DurationVar(&o.duration, "duration", 10*time.Second, "duration of the measurement")
 			level := choose(flags, "level", "", levelUsage, repl.Levels)
-			flags.IntVar(&o.batch, "batch", 0, "rows in one request or transaction, `N` (default 1, and 1000 for bulk)")
+			flags.IntVar(&o.batch, "batch", 0, "put `N` rows into each request or transaction (default 1, and 1000 for bulk)")
 			flags.BoolVar(&o.json, "json", false, "print the results as one JSON object")
 			flags.Var((*nonEmpty)(&t.database), "database",
 				"use the database `NAME`, or spread the clients over several, separated by commas "+

@@ -30,12 +30,12 @@ type httpOptions struct {
 }
 
 func (o *httpOptions) flags(flags *pflag.FlagSet) {
-	flags.StringVar(&o.address, "http", "", "address for HTTP, `HOST:PORT`, or off (default: the one of --listen, over TCP)")
+	flags.StringVar(&o.address, "http", "", "serve HTTP at `HOST:PORT`, or turn it off with off (default: the one of --listen, over TCP)")
 	flags.StringVar(&o.server.CertificateFile, "http-cert", "", "`FILE` with the certificate for HTTPS (default: the certificate of the node)")
 	flags.StringVar(&o.server.KeyFile, "http-key", "", "`FILE` with the key of --http-cert")
 	flags.BoolVar(&o.server.Insecure, "http-insecure", false, "allow other machines to use HTTP without TLS, which reveals tokens to the network")
-	flags.StringSliceVar(&o.api.Hosts, "http-host", nil, "further names of this node in URLs, `NAME,...`")
-	flags.StringSliceVar(&o.api.DatabaseDomains, "http-domain", nil, "the host name NAME.DOMAIN selects the database NAME, `DOMAIN,...`")
+	flags.StringSliceVar(&o.api.Hosts, "http-host", nil, "also accept the host names `NAME,...` in URLs")
+	flags.StringSliceVar(&o.api.DatabaseDomains, "http-domain", nil, "for each of `DOMAIN,...`, the host name NAME.DOMAIN selects the database NAME")
 	flags.BoolVar(&o.api.RequireDatabase, "http-require-database", false, "refuse HTTP requests that select no database, instead of using default")
 	flags.StringVar(&o.api.Origin, "http-origin", "", "allow the web pages of one `ORIGIN`, like https://app.example.com, to use the HTTP API")
 	flags.DurationVar(&o.api.ReadyLag, "ready-lag", httpapi.DefaultReadyLag, "/readyz fails if the data of the node are older than `DURATION`")

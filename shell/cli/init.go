@@ -18,7 +18,7 @@ const initTimeout = 20 * time.Second
 
 func initCommand() command {
 	return command{
-		name: "init", args: "HOST[:PORT]", most: 1, summary: "create the cluster of the nodes that were started with --join and --join-secret, once",
+		name: "init", args: "HOST[:PORT]", most: 1, summary: "create a cluster from nodes that were started with --join and --join-secret; run it once",
 		define: func(flags *pflag.FlagSet) action {
 			secret := flags.String("join-secret", "", "`SECRET` of the nodes, or @FILE to read it from a file")
 			return func(ctx context.Context, e *Environment, args []string) error {

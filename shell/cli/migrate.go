@@ -18,7 +18,7 @@ func migrateCommand() command {
 		name: "migrate", args: "[DIR…]", most: maxCopies,
 		summary: "convert the most advanced stopped node of a cluster of the first release; the others then join it",
 		define: func(flags *pflag.FlagSet) action {
-			data := flags.StringArray("data", nil, "data directory of a stopped node, `DIR`; may be repeated (default "+defaultData+")")
+			data := flags.StringArray("data", nil, "data directory `DIR` of a stopped node; may be repeated (default "+defaultData+")")
 			yes := flags.Bool("yes", false, "do not ask")
 			look := flags.Bool("look", false, "show the state of the directories and the most advanced one, and change nothing")
 			return func(ctx context.Context, e *Environment, args []string) error {

@@ -22,16 +22,16 @@ const defaultProxyListen = "127.0.0.1:4000"
 func proxyCommand() command {
 	return command{
 		name: "proxy", args: addressUsage, most: 1,
-		summary: "give the libSQL and rqlite clients on this machine failover",
+		summary: "provide failover for the libSQL and rqlite clients on this machine",
 		define: func(flags *pflag.FlagSet) action {
 			var o httpapi.ProxyOptions
 			address := flags.String("addr", db.DefaultListen,
-				"the nodes, `HOST[:PORT],...`, or a DSN without a credential")
-			listen := flags.String("listen", defaultProxyListen, "loopback address for the application, `HOST:PORT`")
+				"connect to the nodes at `HOST[:PORT],...`, or to a DSN without a credential")
+			listen := flags.String("listen", defaultProxyListen, "listen for the application at the loopback address `HOST:PORT`")
 			flags.DurationVar(&o.Wait, "wait", 0,
 				"`DURATION` that a statement waits for the cluster or for other writers (default 10s)")
 			flags.Var((*byteSize)(&o.Memory), "memory",
-				"memory that the proxy may use, `SIZE` like 256MiB (default a quarter of the machine or container)")
+				"let the proxy use `SIZE` of memory, such as 256MiB (default a quarter of the machine or container)")
 			flags.StringVar(&o.Fingerprint, "fingerprint", "",
 				"any user's `TOKEN`, or the cluster's fingerprint in it, for clients that send only their secret")
 			flags.BoolVar(&o.RequireDatabase, "http-require-database", false,

@@ -15,7 +15,7 @@ import (
 func restoreCommand() command {
 	return command{
 		name: "restore", args: "FILE|- | --all DIR", most: 1,
-		summary: "replace the whole content of a database by a SQLite file or a dump, or restore a backup of all",
+		summary: "replace the whole content of a database by a SQLite file or a dump, or restore a backup of all databases",
 		define: func(flags *pflag.FlagSet) action {
 			t := target{leader: true, restores: true} // no other node should relay the file
 			yes := flags.Bool("yes", false, "do not ask")

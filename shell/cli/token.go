@@ -16,7 +16,7 @@ func tokenCommand() command {
 		define: func(flags *pflag.FlagSet) action {
 			t := anyMember()
 			learner := flags.Bool("learner", false, "the token admits learners only")
-			ttl := flags.String("ttl", "", "lifetime of the token, `DURATION` such as 90m or 7d (default 1h)")
+			ttl := flags.String("ttl", "", "let the token expire after `DURATION`, such as 90m or 7d (default 1h)")
 			rotate := flags.Bool("rotate", false, "print a token for any number of nodes, which expires 24h after the third voter has joined, and revoke all other join tokens")
 			onlyWith(flags, "", "learner", "ttl", "rotate")
 			t.flags(flags)

@@ -12,7 +12,7 @@ import (
 
 func upgradeCommand() command {
 	return command{
-		name: "upgrade", summary: "make all nodes execute writes with the next version after their binaries were replaced; --back: the previous one",
+		name: "upgrade", summary: "switch to the next execution version after all binaries were replaced, or with --back to the previous one",
 		define: func(flags *pflag.FlagSet) action {
 			t := anyMember()
 			t.flags(flags)

@@ -86,7 +86,7 @@ func TestMembers(t *testing.T) {
 
 		c.does("demote", name(1))
 		c.awaitMembers("waiting for the demotion, which must be permanent", []int{0, 2}, []int{1, 3})
-		c.refuses("is not a voter: promote node", "replace", name(1), name(3))
+		c.refuses("is not a voter: promote n4 (node 4)", "replace", name(1), name(3))
 		c.does("promote", name(3))
 		c.awaitMembers("waiting for the promotion of the permanent learner", []int{0, 2, 3}, []int{1})
 		if rows := mustRun(t, c.open(1), "select 1"); len(rows) != 1 {
@@ -212,7 +212,7 @@ func (c *cluster) testNoMajorityLeft(t *testing.T, voters []int) {
 		c.Until("the refusal", func() error {
 			_, err := control(t, c.open(0), verb, c.nodes[up].Name())
 			if err == nil || !strings.Contains(err.Error(), "1 of 2 voters would have the log, which is not a majority") ||
-				!strings.Contains(err.Error(), fmt.Sprintf("node %d does not answer: start it, or remove it first", c.nodes[down].ID())) {
+				!strings.Contains(err.Error(), fmt.Sprintf("(node %d) does not answer: start it, or remove it first", c.nodes[down].ID())) {
 				return fmt.Errorf("%s returns %v", verb, err)
 			}
 			return nil

@@ -19,7 +19,8 @@ func (ad *Admin) archiveUploader() (*archive.Uploader, *fault.Error) {
 	if u := ad.uploader(); u != nil {
 		return u, nil
 	}
-	return nil, fault.Protocol("the leader, node %d, has no archive: start all nodes with --archive", ad.self.Node)
+	return nil, fault.Protocol("the leader, %s, has no archive: start all nodes with --archive",
+		ad.cluster.NameAndID(ad.self.Node))
 }
 
 // archive implements the verb that adds a snapshot to the archive.
@@ -89,8 +90,8 @@ func (ad *Admin) checkArchiveOf(ctx context.Context, id raft.ID) *fault.Error {
 	defer cancel()
 	answer, silent := cluster.QueryOne[Retention](ctx, ad.cluster, id, "retention")
 	if silent == nil && answer.Keep == 0 {
-		return fault.Protocol("node %d has no archive, and nothing would be archived while it leads: "+
-			"restart it with the --archive of the voters", id)
+		return fault.Protocol("%s has no archive, and nothing would be archived while it leads: "+
+			"restart it with the --archive of the voters", ad.cluster.NameAndID(id))
 	}
 	return nil
 }

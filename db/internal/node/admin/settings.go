@@ -93,8 +93,8 @@ func (c *caller) setTime(ctx context.Context, term raft.Term, _ []string) (*sess
 	}
 	defer release()
 	if _, lead := ad.clock.Judge(ad.clock.Now().UnixNano()); lead < -ad.maxClockAhead {
-		return nil, fault.Protocol("the clock of the leader, node %d, is %v behind the voters' median: correct it, or transfer the leadership (rsqld transfer)",
-			ad.self.Node, -lead.Round(time.Millisecond))
+		return nil, fault.Protocol("the clock of the leader, %s, is %v behind the voters' median: correct it, or transfer the leadership (rsqld transfer)",
+			ad.cluster.NameAndID(ad.self.Node), -lead.Round(time.Millisecond))
 	}
 	before := ad.databases.LastTime()
 	_, failed = fault.Succeeded(ad.stores.Submit(ctx, term, &commandpb.Command{Body: &commandpb.Command_SetTime{SetTime: &commandpb.SetTime{}}}))

@@ -73,17 +73,20 @@ func progressOf(status *raft.Status, id raft.ID) raft.PeerStatus {
 	return raft.PeerStatus{ID: id, SinceAck: math.MaxInt}
 }
 
+func (mg *Manager) name(id raft.ID) string { return mg.cluster.NameAndID(id) }
+
 // lagText describes why a member does not have the complete log, and the remedy.
 func (mg *Manager) lagText(status *raft.Status, id raft.ID) string {
 	peer := progressOf(status, id)
 	switch silent := time.Duration(min(peer.SinceAck, math.MaxInt32)) * replica.Tick; {
 	case !mg.endpoint.Connected(id), silent > mg.cluster.AnswerTimeout(ProgressTimeout) && peer.Match == status.Last.Index:
-		return fmt.Sprintf("node %d does not answer: start it", id)
+		return fmt.Sprintf("%s does not answer: start it", mg.name(id))
 	case peer.State == "snapshot" || peer.State == "stranded":
-		return fmt.Sprintf("node %d lags and will receive a snapshot: wait until it has caught up (.nodes shows its lag)", id)
+		return fmt.Sprintf("%s lags and will receive a snapshot: wait until it has caught up (.nodes shows its lag)",
+			mg.name(id))
 	default:
-		return fmt.Sprintf("node %d lags: it has entries up to %d of %d, %d less than the leader; wait until it has caught up (.nodes shows its lag)",
-			id, peer.Match, status.Last.Index, status.Last.Index-peer.Match)
+		return fmt.Sprintf("%s lags: it has entries up to %d of %d, %d less than the leader; wait until it has caught up (.nodes shows its lag)",
+			mg.name(id), peer.Match, status.Last.Index, status.Last.Index-peer.Match)
 	}
 }
 
@@ -106,15 +109,16 @@ func (mg *Manager) checkMajority(ctx context.Context, leaves, comes raft.ID) *fa
 		return nil
 	}
 	if len(after) == 0 {
-		return fault.Protocol("node %d is the only voter: promote another node first", leaves)
+		return fault.Protocol("%s is the only voter: promote another node first", mg.name(leaves))
 	}
 	if _, failed := mg.awaitMajorityWithLog(ctx, leaves, after); failed != nil {
 		return failed
 	}
 	behind := mg.lagging(ctx, after)
 	if having := len(after) - len(behind); having <= len(after)/2 {
-		return fault.Protocol("without node %d, %d of %d voters would have applied the log, which is not a majority: "+
-			"wait until node %d has caught up (.nodes shows its lag)", leaves, having, len(after), behind[0])
+		return fault.Protocol("without %s, %d of %d voters would have applied the log, which is not a majority: "+
+			"wait until %s has caught up (.nodes shows its lag)",
+			mg.name(leaves), having, len(after), mg.name(behind[0]))
 	}
 	return mg.checkStaying(ctx, leaves, after, behind)
 }
@@ -152,8 +156,8 @@ func (mg *Manager) awaitMajorityWithLog(
 		hasLog := func(id raft.ID) bool { return progressOf(status, id).CaughtUp }
 		behind = slices.DeleteFunc(without(after, mg.self.Node), hasLog)
 		if having := len(after) - len(behind); having <= len(after)/2 {
-			return fault.Protocol("without node %d, %d of %d voters would have the log, which is not a majority: "+
-				"%s, or remove it first", leaves, having, len(after), mg.lagText(status, behind[0]))
+			return fault.Protocol("without %s, %d of %d voters would have the log, which is not a majority: "+
+				"%s, or remove it first", mg.name(leaves), having, len(after), mg.lagText(status, behind[0]))
 		}
 		return nil
 	})
@@ -176,13 +180,13 @@ func (mg *Manager) checkStaying(ctx context.Context, leaves raft.ID, after, behi
 	}
 	answering := len(current) - len(gone)
 	if answering <= len(after)/2 {
-		return fault.Protocol("without node %d, %d of %d voters would answer, which is not a majority: "+
-			"start node %d, or remove it first", leaves, answering, len(after), gone[0])
+		return fault.Protocol("without %s, %d of %d voters would answer, which is not a majority: "+
+			"start %s, or remove it first", mg.name(leaves), answering, len(after), mg.name(gone[0]))
 	}
 	// The cluster loses the vote of a stopping node anyway.
 	if answering-len(leaving) <= len(after)/2 && mg.presenceOf(ctx, leaves) != stopping {
-		return fault.Protocol("without node %d, the majority would need node %d, which is stopping: "+
-			"wait until it is back", leaves, leaving[0])
+		return fault.Protocol("without %s, the majority would need %s, which is stopping: "+
+			"wait until it is back", mg.name(leaves), mg.name(leaving[0]))
 	}
 	return nil
 }

@@ -55,10 +55,10 @@ func rank(w control.Warning) int {
 func (v *View) quorumWarnings() (warnings []control.Warning) {
 	if v.lacksFormerMajority() {
 		warnings = Quorum.Warn("an unfinished change of the members also needs a majority of the former voters: "+
-			v.absences(v.Configuration.Outgoing, 0), "repair these nodes; if they are lost for good, use `rsqld recover`")
+			v.absences(v.Configuration.Outgoing, 0), "repair these nodes; if they are lost permanently, use `rsqld recover`")
 	} else if v.tolerates() < 0 {
 		warnings = Quorum.Warn("no majority of the voters is ready",
-			"repair the nodes below; if most voters are lost for good, use `rsqld recover`")
+			"repair the nodes below; if most voters are lost permanently, use `rsqld recover`")
 	}
 	if !slices.ContainsFunc(v.Nodes, func(n control.SurveyedNode) bool { return n.Role == "leader" }) {
 		warnings = append(warnings, Leader.Warn("no leader answers",
