@@ -19,8 +19,8 @@ func TestOperands(t *testing.T) {
 		{"SELECT b FROM t WHERE a = 7 AND b >= 'text'", "OpenRead 1 5 0 _ 0; Integer 7 1 _ _ _; String8 _ 2 _ text _; " +
 			"Affinity 1 1 _ B _; SeekGE 1 _ 1 2 _"},
 		{"SELECT b FROM t WHERE a > 'text'", "OpenRead 1 5 0 _ 0; …SeekGT 1 _ 1 1 _"},
-		{"SELECT b FROM t WHERE a <= 'text' ORDER BY a DESC", "SeekLE 1 _ 1 1 _; …Prev 1 _ _ _ _"},
-		{"SELECT b FROM t WHERE a < 'text' ORDER BY a DESC", "SeekLT 1 _ 1 1 _"},
+		{"SELECT b FROM t WHERE a <= 'text' ORDER BY a DESC", "SeekLE 2 _ 1 1 _; …Prev 2 _ _ _ _"},
+		{"SELECT b FROM t WHERE a < 'text' ORDER BY a DESC", "SeekLT 2 _ 1 1 _"},
 		{"SELECT b FROM t WHERE a = 'text'", "OpenRead 1 5 0 _ 2"},
 		{"SELECT 1 FROM t WHERE a = 'x' AND b = 1 OR a = 'y'", "ReopenIdx _ 5 0 _ _"},
 		{"SELECT x FROM v", "OpenRead 0 2 1 _ _; …Transaction 1 _ _ _ _"},

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
@@ -280,22 +281,14 @@ func (j *jsonReader) members(to []member) []member {
 }
 
 // jsonString returns the text of a valid JSON string.
-func jsonString(quoted []byte) (text string) {
-	if bytes.IndexByte(quoted, '\\') < 0 {
-		return string(quoted[1 : len(quoted)-1])
-	}
-	_ = json.Unmarshal(quoted, &text) // cannot fail
-	return text
+func jsonString(quoted []byte) string {
+	text, _ := jsontext.AppendUnquote(make([]byte, 0, 64), quoted) // losesSurrogate reports its only error
+	return string(text)
 }
 
-// losesSurrogate reports whether the text of a JSON string has a replacement character that the string does not have.
+// losesSurrogate reports whether a valid JSON string has half of a surrogate pair, for which its text has U+FFFD.
 func losesSurrogate(quoted []byte, text string) bool {
-	replaced := strings.Count(text, "\ufffd")
-	if replaced == 0 {
-		return false
-	}
-	escapes := bytes.ToLower(bytes.ReplaceAll(quoted, []byte(`\\`), nil))
-	return replaced > bytes.Count(quoted, []byte("\ufffd"))+bytes.Count(escapes, []byte(`\ufffd`))
+	return strings.Contains(text, "\ufffd") && !jsontext.Value(quoted).IsValid()
 }
 
 func isJSONNumber(raw []byte) bool { return raw[0] == '-' || '0' <= raw[0] && raw[0] <= '9' }

@@ -2,6 +2,7 @@ package tabular
 
 import (
 	"cmp"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
@@ -229,18 +230,9 @@ func (w *jsonWalk) record(key string, keyed bool, first byte) error {
 	return w.visit(o)
 }
 
-var jsonEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
-
 func keyOfRecord(key string) member {
-	text := []byte{'"'}
-	for _, b := range []byte(jsonEscapes.Replace(key)) {
-		if b < ' ' {
-			text = fmt.Appendf(text, `\u%04x`, b)
-		} else {
-			text = append(text, b)
-		}
-	}
-	return member{keyMember, append(text, '"')}
+	text, _ := jsontext.AppendQuote(nil, key) // the key is valid UTF-8
+	return member{keyMember, text}
 }
 
 // jsonColumn reads the values of one member of an object whose members are columns.

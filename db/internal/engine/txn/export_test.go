@@ -20,3 +20,6 @@ func (t *Transaction) MarkEnded(why error) { t.markEnded(why) }
 
 // FindsQuery reports whether the transaction reads far enough into a write to find its query.
 func (t *Transaction) FindsQuery(text string) bool { return t.describe(text).hasQuery }
+
+// ForgetResults violates the first invariant.
+func (t *Transaction) ForgetResults() { t.readSet.statements = nil }

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/rsqld/rsqld/db/internal/command"
@@ -203,4 +204,19 @@ func TestOnlyConcurrentTransactionsScanWrites(t *testing.T) {
 		}
 		x.Kill(errors.New("the test has ended it"))
 	}
+}
+
+// A violated invariant ends its transaction, and neither the database nor another transaction.
+func TestViolatedInvariant(t *testing.T) {
+	d := open(t, model.NewestVersion)
+	broken, other := d.begin(true, model.SessionValues{}), d.begin(true, model.SessionValues{})
+	d.expect(broken, 1, "insert into t values (1) returning a", 1)
+	d.expect(other, 1, "insert into t values (2) returning a", 2)
+	broken.ForgetResults()
+	steps, err := broken.Finish(t.Context())
+	if steps != nil || !errors.Is(err, model.ErrTransactionOver) || !strings.Contains(err.Error(), "invariant 1") {
+		t.Errorf("the commit returns %v, %v", steps, err)
+	}
+	d.apply(d.finish(other, model.SessionValues{}))
+	d.expect(d.begin(true, model.SessionValues{}), 1, "select sum(a) from t", 2)
 }

@@ -73,20 +73,20 @@ func progressOf(status *raft.Status, id raft.ID) raft.PeerStatus {
 	return raft.PeerStatus{ID: id, SinceAck: math.MaxInt}
 }
 
-func (mg *Manager) name(id raft.ID) string { return mg.cluster.NameAndID(id) }
+func (mg *Manager) shown(id raft.ID) string { return mg.cluster.NameAndID(id) }
 
 // lagText describes why a member does not have the complete log, and the remedy.
 func (mg *Manager) lagText(status *raft.Status, id raft.ID) string {
 	peer := progressOf(status, id)
 	switch silent := time.Duration(min(peer.SinceAck, math.MaxInt32)) * replica.Tick; {
 	case !mg.endpoint.Connected(id), silent > mg.cluster.AnswerTimeout(ProgressTimeout) && peer.Match == status.Last.Index:
-		return fmt.Sprintf("%s does not answer: start it", mg.name(id))
+		return fmt.Sprintf("%s does not answer: start it", mg.shown(id))
 	case peer.State == "snapshot" || peer.State == "stranded":
 		return fmt.Sprintf("%s lags and will receive a snapshot: wait until it has caught up (.nodes shows its lag)",
-			mg.name(id))
+			mg.shown(id))
 	default:
 		return fmt.Sprintf("%s lags: it has entries up to %d of %d, %d less than the leader; wait until it has caught up (.nodes shows its lag)",
-			mg.name(id), peer.Match, status.Last.Index, status.Last.Index-peer.Match)
+			mg.shown(id), peer.Match, status.Last.Index, status.Last.Index-peer.Match)
 	}
 }
 
@@ -109,7 +109,7 @@ func (mg *Manager) checkMajority(ctx context.Context, leaves, comes raft.ID) *fa
 		return nil
 	}
 	if len(after) == 0 {
-		return fault.Protocol("%s is the only voter: promote another node first", mg.name(leaves))
+		return fault.Protocol("%s is the only voter: promote another node first", mg.shown(leaves))
 	}
 	if _, failed := mg.awaitMajorityWithLog(ctx, leaves, after); failed != nil {
 		return failed
@@ -118,7 +118,7 @@ func (mg *Manager) checkMajority(ctx context.Context, leaves, comes raft.ID) *fa
 	if having := len(after) - len(behind); having <= len(after)/2 {
 		return fault.Protocol("without %s, %d of %d voters would have applied the log, which is not a majority: "+
 			"wait until %s has caught up (.nodes shows its lag)",
-			mg.name(leaves), having, len(after), mg.name(behind[0]))
+			mg.shown(leaves), having, len(after), mg.shown(behind[0]))
 	}
 	return mg.checkStaying(ctx, leaves, after, behind)
 }
@@ -157,7 +157,7 @@ func (mg *Manager) awaitMajorityWithLog(
 		behind = slices.DeleteFunc(without(after, mg.self.Node), hasLog)
 		if having := len(after) - len(behind); having <= len(after)/2 {
 			return fault.Protocol("without %s, %d of %d voters would have the log, which is not a majority: "+
-				"%s, or remove it first", mg.name(leaves), having, len(after), mg.lagText(status, behind[0]))
+				"%s, or remove it first", mg.shown(leaves), having, len(after), mg.lagText(status, behind[0]))
 		}
 		return nil
 	})
@@ -181,12 +181,12 @@ func (mg *Manager) checkStaying(ctx context.Context, leaves raft.ID, after, behi
 	answering := len(current) - len(gone)
 	if answering <= len(after)/2 {
 		return fault.Protocol("without %s, %d of %d voters would answer, which is not a majority: "+
-			"start %s, or remove it first", mg.name(leaves), answering, len(after), mg.name(gone[0]))
+			"start %s, or remove it first", mg.shown(leaves), answering, len(after), mg.shown(gone[0]))
 	}
 	// The cluster loses the vote of a stopping node anyway.
 	if answering-len(leaving) <= len(after)/2 && mg.presenceOf(ctx, leaves) != stopping {
 		return fault.Protocol("without %s, the majority would need %s, which is stopping: "+
-			"wait until it is back", mg.name(leaves), mg.name(leaving[0]))
+			"wait until it is back", mg.shown(leaves), mg.shown(leaving[0]))
 	}
 	return nil
 }
