@@ -220,3 +220,18 @@ func TestViolatedInvariant(t *testing.T) {
 	d.apply(d.finish(other, model.SessionValues{}))
 	d.expect(d.begin(true, model.SessionValues{}), 1, "select sum(a) from t", 2)
 }
+
+// A statement of an R-tree that rolls its transaction back leaves no read open, which would refuse the next long write.
+func TestRollbackInRTreeEndsRead(t *testing.T) {
+	d := open(t, model.NewestVersion)
+	d.script("create virtual table r using rtree(id, a, b); insert into r values (1, 1, 2)")
+	x := d.begin(false, model.SessionValues{})
+	for _, sql := range []string{"insert into r values (2, 1, 2)", "insert or rollback into r values (3, 2, 1)"} {
+		if _, _, err := x.Run(t.Context(), txn.StepOptions{}, sql, new(model.Arguments)); (err != nil) != x.RolledBack() {
+			t.Fatalf("%s: %v", sql, err)
+		}
+	}
+	h := d.Lock(txn.Repeat)
+	defer h.Unlock()
+	d.check(h.Writer().TruncateLog())
+}
