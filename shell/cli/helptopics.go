@@ -29,7 +29,7 @@ func commandGroups() []commandGroup {
 			clusterCommand("transfer", "[ID|NAME]", 1, "transfer the leadership"),
 			clusterCommand("set", "NAME=VALUE …", 64, "change settings of the cluster"),
 			clusterCommand("cancel", "SESSION", 1, "end the statement or the transaction of a session"),
-			clusterCommand("time", "[now]", 1, "compare the cluster's time with the nodes' clocks, or set it to the leader's clock with the action now", "now"),
+			clusterCommand("time", "[now]", 1, "compare the cluster's time with the nodes' clocks; time now sets it to the leader's clock", "now"),
 			caCommand(), upgradeCommand(),
 		}},
 		{"Save and recover", []command{

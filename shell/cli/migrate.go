@@ -79,7 +79,7 @@ func (e *Environment) adviseMigration(c *offline.Choice, copies []offline.Copy) 
 	if v := c.Voters(copies); v.Complete {
 		fmt.Fprintln(e.Stdout, "every acknowledged write is in this one, unless a directory is an older copy")
 	} else {
-		fmt.Fprintf(e.Stdout, "acknowledged writes may be missing that only these nodes have: %s\n"+
+		fmt.Fprintf(e.Stdout, "acknowledged writes may be missing if only these nodes have them: %s\n"+
 			"give their directories too, or compare what `rsqld migrate --look` prints for each\n", c.Describe(v.Absent))
 	}
 	if lost := c.Lost(); lost != "" {

@@ -33,7 +33,7 @@ func proxyCommand() command {
 			flags.Var((*byteSize)(&o.Memory), "memory",
 				"let the proxy use `SIZE` of memory, such as 256MiB (default a quarter of the machine or container)")
 			flags.StringVar(&o.Fingerprint, "fingerprint", "",
-				"any user's `TOKEN`, or the cluster's fingerprint in it, for clients that send only their secret")
+				"identify the cluster by any user's `TOKEN`, or by its fingerprint; needed if clients send only the secret part of their token")
 			flags.BoolVar(&o.RequireDatabase, "http-require-database", false,
 				"refuse requests that select no database, instead of using the database default")
 			format := choose(flags, "log-format", "text", "format of log messages", []string{"text", "json"})

@@ -148,7 +148,7 @@ func recoveryAdvice(c *offline.Choice, copies []offline.Copy) string {
 	if v.Complete {
 		fmt.Fprintln(&b, "every acknowledged write is in this one,\nunless a directory is an older copy")
 	} else {
-		fmt.Fprintf(&b, "acknowledged writes may be missing that only these nodes had:\n%s\n", c.Describe(v.Absent))
+		fmt.Fprintf(&b, "acknowledged writes may be missing if only these nodes had them:\n%s\n", c.Describe(v.Absent))
 	}
 	switch {
 	case c.Begun:

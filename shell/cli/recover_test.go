@@ -46,7 +46,7 @@ func TestRecoverCommand(t *testing.T) {
 		"node        3, n3, 127.0.0.1:1, voter", "cluster     01020000000000000000000000000000, epoch 0",
 		"hard state  term 2, vote for 1", "entries     1 to 10, the newest of term 2", "applied     0",
 		"members     voters=[1 2 3], by entry 1", "most advanced: "+dir+", whose log ends with entry 10 of term 2",
-		"1 of 3 voters are known, no majority: acknowledged writes may be missing that only these nodes had:\nnode 1, node 2\n", "a recovery removes permanently: node 1, node 2", "no tls/ca.key")
+		"1 of 3 voters are known, no majority: acknowledged writes may be missing if only these nodes had them:\nnode 1, node 2\n", "a recovery removes permanently: node 1, node 2", "no tls/ca.key")
 	mustContain(t, recovered(t, "", 2, dir), "cannot be undone", "--yes")
 	mustContain(t, recovered(t, "y\n", 1, dir), "Type yes to continue", "nothing was changed")
 	if c, err := offline.Survey(dir); err != nil || c.Epoch != (identity.Epoch{}) || c.Last.Index != 10 {
@@ -112,7 +112,7 @@ func TestRecoverCompares(t *testing.T) {
 		mustContain(t, recovered(t, "", 0, append(dirs, "--look")...),
 			"most advanced: "+long+", whose log ends with entry 10 of term 2\n", short+" lacks 2 entries of it, 9 to 10\n",
 			unreadable+" may have had more entries: its log cannot be read",
-			"2 of 5 voters are known, no majority: acknowledged writes may be missing that only these nodes had:\nnode 1, node 4, node 5\n",
+			"2 of 5 voters are known, no majority: acknowledged writes may be missing if only these nodes had them:\nnode 1, node 4, node 5\n",
 			"its database is replaced by a copy of that of "+short)
 	}
 }

@@ -12,7 +12,7 @@ func TestStatus(t *testing.T) {
 	o := newOperator(t, 0)
 	o.withDatabases("shop")
 	screen, _ := o.must("status")
-	mustContain(t, screen, "The cluster is healthy. It tolerates no failure", " leader ", "archive            none")
+	mustContain(t, screen, "The cluster is healthy. It tolerates no failure", " leader ", "archive            not configured")
 	o.fails("status --may-stop n1", 1, "do not stop n1: a majority needs every voter")
 	o.fails("status --may-stop n7", 1, `there is no node "n7"`)
 	o.fails(`status --may-stop ""`, 2, "must not be empty")

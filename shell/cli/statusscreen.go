@@ -71,7 +71,7 @@ func describeArchive(s control.Survey) string {
 	case !slices.ContainsFunc(s.Nodes, func(n control.SurveyedNode) bool { return n.Role == "leader" }):
 		return "unknown without a leader"
 	}
-	return "none at the leader"
+	return "not configured on the leader"
 }
 
 func printHealings(w io.Writer, n control.SurveyedNode) {

@@ -53,7 +53,7 @@ func (u *userRestore) run(ctx context.Context) error {
 	}
 	if u.predecessors != nil {
 		u.progress.printf("note: the nodes of the former cluster accept the same tokens: " +
-			"if this one replaces it, disable them so that they cannot start again\n")
+			"if this one replaces it, disable the old nodes so that they cannot start again\n")
 	}
 	if differing != nil {
 		u.progress.printf("note: these users keep rights or tokens that differ from the saved ones: %s\n",

@@ -45,8 +45,8 @@ func Repair(conn *sqlite.Conn) (warnings []string, err error) {
 			return nil, explainFailure(c.Table, err)
 		}
 		if c.IndexDiffers || c.StaleColumn != "" {
-			warnings = append(warnings, fmt.Sprintf("the indexes and stored columns of the table %s were computed again, "+
-				"because LIKE or GLOB has another result for its blobs in this cluster", sqltext.QuoteName(c.Table)))
+			warnings = append(warnings, fmt.Sprintf("the indexes and stored columns of the table %s were rebuilt, "+
+				"because LIKE and GLOB treat its blobs differently in this cluster", sqltext.QuoteName(c.Table)))
 		}
 		for _, sql := range dropped {
 			warnings = append(warnings, "a unique index was dropped, because LIKE or GLOB has another result for blobs in "+

@@ -20,7 +20,7 @@ import (
 )
 
 // NotReadyRemedy is the remedy for a node that is not ready, unless a more specific one is known.
-const NotReadyRemedy = "correct this cause, for which its log has details; " +
+const NotReadyRemedy = "see the log of that node, and correct the cause; " +
 	"if it only lags and no other warning names it, wait"
 
 // Condition describes this node for a survey of the cluster.

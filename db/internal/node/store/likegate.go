@@ -151,7 +151,7 @@ func settingObstacle(root *engine.Engine, version uint32) *obstacle {
 		return nil
 	}
 	return &obstacle{version,
-		fmt.Sprintf("execution version %d must wait, because its LIKE and GLOB always match blobs, and the setting %s is off",
+		fmt.Sprintf("cannot switch to execution version %d: its LIKE and GLOB always match blobs, but the setting %s is off",
 			version, names[0]),
 		fmt.Sprintf("add typeof(column) <> 'blob' to the conditions that must skip blobs, and run `rsqld set %s=`", names[0]),
 	}
@@ -163,9 +163,9 @@ func conflictObstacle(database string, conflicts []likecheck.Conflict, version u
 		return nil
 	}
 	c, table := conflicts[0], sqltext.QuoteName(conflicts[0].Table)
-	meaning, pragma := "match no blob in definitions", ""
+	meaning, pragma := "match no blobs in indexes, constraints and generated columns", ""
 	if model.UniformLike.In(version) { // without the pragma, a write fails for such a row
-		meaning, pragma = "match blobs in definitions too", "PRAGMA like_blobs=off; "
+		meaning, pragma = "also match blobs in indexes, constraints and generated columns", "PRAGMA like_blobs=off; "
 	}
 	remedy := "rebuild the table without that expression"
 	if c.IndexDiffers || c.IndexUnproven {
@@ -181,7 +181,7 @@ func conflictObstacle(database string, conflicts []likecheck.Conflict, version u
 		others = fmt.Sprintf(" (%d tables of this database are affected)", len(conflicts))
 	}
 	return &obstacle{version,
-		fmt.Sprintf("execution version %d must wait, because its LIKE and GLOB %s, with which %s in the table %s of the "+
+		fmt.Sprintf("cannot switch to execution version %d: its LIKE and GLOB %s, and then %s in the table %s of the "+
 			"database %q%s", version, meaning, c.Problem(), table, database, others),
 		remedy,
 	}
