@@ -142,8 +142,8 @@ func (s *stores) writeStopped(t *testing.T) {
 		add("certified", "-o", s.file("certified.pem"))
 	}
 	for _, name := range s.lasting() {
-		n.in(name).Run(t, "backup", s.file(name+"backup"))
-		n.in(name).Run(t, "dump", s.file(name+"dump"))
+		s.whole(n, name).Run(t, "backup", s.file(name+"backup"))
+		s.whole(n, name).Run(t, "dump", s.file(name+"dump"))
 	}
 	if s.old.BackupAll {
 		n.Run(t, "backup", "--all", s.file(backupOfAll))
@@ -153,11 +153,19 @@ func (s *stores) writeStopped(t *testing.T) {
 	s.copy(t, n.Data, s.file(stopped))
 }
 
+// whole returns the node for the commands that save or replace a database. From 0.11.0 on, they must name default too.
+func (s *stores) whole(n *node, database string) *node {
+	if database == "" && s.old.Execution >= 11 {
+		database = "default"
+	}
+	return n.in(database)
+}
+
 func (s *stores) writeKilled(t *testing.T) {
 	n := s.start(t, s.old)
 	for _, name := range s.lasting() {
 		s.fill(t, n.in(name), "replaced")
-		n.in(name).Run(t, "restore", s.file(name+"backup"), "--yes")
+		s.whole(n, name).Run(t, "restore", s.file(name+"backup"), "--yes")
 		s.fill(t, n.in(name), "second")
 	}
 	if s.old.Execution >= 5 {
