@@ -101,6 +101,12 @@ func ShuttingDown() *Error {
 		Message: "this node is shutting down; connect to another"}
 }
 
+// IsShutdown reports whether the stop of this node has caused an error. The part that closes first decides which error
+// that is, and its answer may still reach the client.
+func IsShutdown(err error) bool {
+	return errors.Is(err, ErrClosing) || errors.Is(err, transport.ErrClosed) || errors.Is(err, model.ErrClosed)
+}
+
 // Corrupt returns the error of a database that no retry makes usable.
 func Corrupt(why error) *Error {
 	return &Error{
@@ -152,7 +158,7 @@ func Ended(ctx context.Context) *Error {
 	e := Interrupted("cancelled by the client")
 	e.Unchanged = true
 	switch cause := context.Cause(ctx); {
-	case errors.Is(cause, ErrClosing), errors.Is(cause, transport.ErrClosed): // the latter if the endpoint closed first
+	case IsShutdown(cause):
 		return ShuttingDown()
 	case errors.Is(cause, model.ErrNoDatabase):
 		return NoDatabase("%v", cause)

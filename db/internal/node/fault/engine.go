@@ -65,7 +65,7 @@ func FromEngine(err error) *Error {
 		return NoDatabase("%v", err)
 	case errors.Is(err, engine.ErrReplaying):
 		return Stale("%v", err)
-	case errors.Is(err, model.ErrClosed):
+	case IsShutdown(err):
 		return ShuttingDown()
 	case errors.Is(err, engine.ErrQuarantined):
 		return Quarantined(err)

@@ -29,7 +29,7 @@ func RolledBackError(err error) *fault.Error {
 	case errors.Is(err, errDeposed), errors.Is(err, raft.ErrTermChanged), errors.Is(err, txn.ErrOvertaken):
 		// No other client has caused this, so it is no conflict, and the driver may repeat the transaction.
 		again.Class = sqlpb.Class_CLASS_NO_QUORUM
-	case errors.Is(err, fault.ErrClosing), errors.Is(err, model.ErrClosed):
+	case fault.IsShutdown(err):
 		again.Class = sqlpb.Class_CLASS_SHUTTING_DOWN
 	case errors.Is(err, txn.ErrConflict):
 		return fault.BusyTransaction(sqlpb.RollbackReason_ROLLBACK_REASON_CONFLICT, err.Error())

@@ -12,6 +12,7 @@ import (
 	"github.com/rsqld/rsqld/db/internal/engine/txn"
 	"github.com/rsqld/rsqld/db/internal/node/fault"
 	"github.com/rsqld/rsqld/db/sqlite"
+	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/sqlpb"
 )
 
@@ -56,6 +57,20 @@ func TestRecalledCommitError(t *testing.T) {
 		failed := commitError(&model.Result{Index: 7, Err: &model.RecalledError{Message: text}})
 		if isBusy := failed.Class == sqlpb.Class_CLASS_BUSY; isBusy != wantRetry {
 			t.Errorf("%q has class %v and %v", text, failed.Class, failed.Retry)
+		}
+	}
+}
+
+// A statement that the stop of its node interrupts is no error of SQL, so that the client retries its transaction.
+func TestInterruptionByShutdown(t *testing.T) {
+	for _, cause := range []error{fault.ErrClosing, transport.ErrClosed, model.ErrClosed} {
+		ctx, cancel := context.WithCancelCause(t.Context())
+		cancel(cause)
+		err := model.InterruptedError(ctx)
+		for _, got := range []*fault.Error{statementError(err), RolledBackError(err)} {
+			if got.Class != sqlpb.Class_CLASS_SHUTTING_DOWN {
+				t.Errorf("%v has the class %v", err, got.Class)
+			}
 		}
 	}
 }
