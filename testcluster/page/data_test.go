@@ -131,6 +131,8 @@ func TestLargeTable(t *testing.T) {
 	b.sortBy(2)
 
 	const value = `'); drop table shelf; -- <script>"`
+	// A spreadsheet that separates cells by semicolons would take the text after the second one for a formula.
+	exported := strings.NewReplacer("NULL", "", "; --", ";' --").Replace
 	b.edit(2)
 	b.enter("#row textarea", 1, value)
 	b.shows("#statement", "SET "+column+" = ?1")
@@ -138,7 +140,7 @@ func TestLargeTable(t *testing.T) {
 	b.submit("The row was changed.")
 	b.expect("the changed value", n.sql("select "+column+" from "+table+" where id = 2"), value)
 	page("limit 100")
-	checkFile(b, b.export("#table", "csv"), "id|"+title+"|order|price|shelf\n"+strings.ReplaceAll(n.sql(all), "NULL", ""))
+	checkFile(b, b.export("#table", "csv"), "id|"+title+"|order|price|shelf\n"+exported(n.sql(all)))
 	b.click("#show-structure")
 	for _, text := range []string{title, "by_order", "primary key", "cascade", "CREATE INDEX"} {
 		b.shows("#structure", text)
@@ -159,7 +161,7 @@ func TestLargeTable(t *testing.T) {
 	b.click("#results th button")
 	b.shows("#results td", "60000")
 	b.inspect("editor")
-	checkFile(b, b.export("#results", "csv"), "id|"+title+"\n"+n.sql("select id, "+column+" from "+table+" where id <= 60000 order by id desc"))
+	checkFile(b, b.export("#results", "csv"), "id|"+title+"\n"+exported(n.sql("select id, "+column+" from "+table+" where id <= 60000 order by id desc")))
 }
 
 // checkFile compares a CSV file with rows in the form of node.sql.
