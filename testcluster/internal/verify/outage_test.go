@@ -38,8 +38,9 @@ func (s *stores) checkOutage(t *testing.T, current programs, before map[string]s
 		n := s.openOutage(t, current)
 		n.Run(t, "set", "cluster.upgrade=auto")
 		stored := archive{dir: s.file(outage + ".archive"), key: n.archive.key}
-		n.awaitUpgrade(t).in(shop).Run(t, stored.after("archive", "--yes", "restore")...)
-		s.checkRows(t, n, want)
+		n.awaitExecution(t, 11) // the next switch must check the blobs of shop, so it waits for the restore
+		n.in(shop).Run(t, stored.after("archive", "--yes", "restore")...)
+		s.checkRows(t, n.awaitUpgrade(t), want)
 		s.checkDatabases(t, n, stopped)
 	})
 }
