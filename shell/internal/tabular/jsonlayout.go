@@ -2,7 +2,6 @@ package tabular
 
 import (
 	"cmp"
-	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
@@ -153,7 +152,7 @@ func (w *jsonWalk) top() error {
 		case first == '[' && !w.lines:
 			err = w.records(first)
 		default:
-			err = w.record("", false, first)
+			err = w.record(false, first)
 		}
 		if err != nil {
 			return err
@@ -193,11 +192,11 @@ func (w *jsonWalk) descend(steps int, first byte) error {
 func (w *jsonWalk) records(first byte) error {
 	keyed := first == '{'
 	w.array, w.keyed = w.array || !keyed, w.keyed || keyed
-	return w.each(func(name string, first byte) error { return w.record(name, keyed, first) })
+	return w.each(func(_ string, first byte) error { return w.record(keyed, first) })
 }
 
 // record reads one record, which has a key if it is a member of an object.
-func (w *jsonWalk) record(key string, keyed bool, first byte) error {
+func (w *jsonWalk) record(keyed bool, first byte) error {
 	nested := first == '{' || first == '['
 	plain := !keyed && !nested && first != 'n'
 	w.plain, w.nested = w.plain || plain, w.nested || nested
@@ -212,7 +211,7 @@ func (w *jsonWalk) record(key string, keyed bool, first byte) error {
 		return err
 	}
 	if keyed {
-		o.members = append(o.members, keyOfRecord(key))
+		o.members = append(o.members, member{keyMember, w.key})
 	}
 	switch {
 	case first == '{', first == '[' && !keyed:
@@ -228,11 +227,6 @@ func (w *jsonWalk) record(key string, keyed bool, first byte) error {
 	o.last, w.begin = w.line, 0
 	w.object = o
 	return w.visit(o)
-}
-
-func keyOfRecord(key string) member {
-	text, _ := jsontext.AppendQuote(nil, key) // the key is valid UTF-8
-	return member{keyMember, text}
 }
 
 // jsonColumn reads the values of one member of an object whose members are columns.
@@ -260,7 +254,7 @@ func (w *jsonWalk) columns(first byte) error {
 				key, ended, o.line, o.last = own, first == 0, c.line, c.line
 			}
 			if i == 0 && keyed {
-				o.members = append(o.members, keyOfRecord(key))
+				o.members = append(o.members, member{keyMember, c.key})
 			}
 			if own != key || ended != (first == 0) {
 				return fmt.Errorf("the columns %q and %q do not have the same rows", columns[0].name, c.name)

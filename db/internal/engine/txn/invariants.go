@@ -27,5 +27,6 @@ func (t *Transaction) checkInvariants(h *Hold) error {
 	default:
 		return nil
 	}
+	h.m.config.Log.Error("a transaction was rolled back", "err", errInvariant, "invariant", violated)
 	return fmt.Errorf("%w %d", errInvariant, violated)
 }
