@@ -30,21 +30,20 @@ func TestToolchains(t *testing.T) {
 	t.Parallel()
 	checkout := filepath.Join(t.TempDir(), "checkout")
 	check(t, release.Build(root, ".", checkout))
-	t.Run(fmt.Sprint(release.Newest(), " with ", release.Unicode15), func(t *testing.T) {
-		t.Parallel()
-		c := startMatching(t, builtWith(t, release.Newest(), release.Unicode15), inUnicode15)
-		c.checkStores(t, checkout)
-		c.roll(t, checkout)
-		c.checkJoin(t, checkout)
-	})
-	last := release.All[slices.IndexFunc(release.All, func(r release.Release) bool { return r.Version == "0.4.0" })]
-	editions := map[release.Toolchain]string{release.Unicode15: inUnicode15, release.Unicode17: inUnicode17}
-	for toolchain, want := range editions {
-		t.Run(fmt.Sprint(last, " with ", toolchain), func(t *testing.T) {
+	for _, test := range []struct {
+		version   string
+		toolchain release.Toolchain
+		want      string
+	}{
+		{"0.4.0", release.Unicode15, inUnicode15}, {"0.4.0", release.Unicode17, inUnicode17},
+		{"0.10.0", release.Unicode15, inUnicode15}, // the last release that the older Go builds
+	} {
+		r := release.All[slices.IndexFunc(release.All, func(r release.Release) bool { return r.Version == test.version })]
+		t.Run(fmt.Sprint(r, " with ", test.toolchain), func(t *testing.T) {
 			t.Parallel()
-			c := startMatching(t, builtWith(t, last, toolchain), want)
+			c := startMatching(t, builtWith(t, r, test.toolchain), test.want)
 			c.checkStores(t, checkout)
-			c.kill(t) // this release is upgraded with a stop
+			c.kill(t) // these releases are upgraded with a stop
 			c.start(t, checkout)
 			c.roll(t, checkout)
 			c.checkJoin(t, checkout)
