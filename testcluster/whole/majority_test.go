@@ -39,6 +39,7 @@ func (v *invoices) wantHealings(n *Node, want ...healing) {
 			Found, Repaired uint64
 		}
 	}
+	time.Sleep(time.Second) // a node serves a repaired database at once, and closes its incident within a second
 	text, err := os.ReadFile(filepath.Join(n.Dir(), "healed.json"))
 	v.must(err)
 	v.must(json.Unmarshal(text, &stored))
