@@ -12,7 +12,7 @@ var guidePage = regexp.MustCompile(`(?m)^\d+\. \[[^\]]+\]\(([^)]+)\)`)
 
 // TestGuideIsShort keeps the guide readable in half an hour. It counts words as wc does.
 func TestGuideIsShort(t *testing.T) {
-	const pages, wordsOfPage, wordsOfGuide = 9, 1500, 9000
+	const pages, wordsOfPage, wordsOfGuide = 9, 1400, 9000
 	index, err := os.ReadFile("README.md")
 	if err != nil {
 		t.Fatal(err)

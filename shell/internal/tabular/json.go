@@ -35,7 +35,7 @@ type jsonReader struct {
 	offset int64 // of the next byte
 	limit  int   // the maximum size of a value in bytes
 	text   []byte
-	key    []byte  // the last name as the file has it, so that it gets the checks of a value
+	key    []byte  // the last name as the file has it, until the next one; it gets the checks of a value
 	marks  []int   // the positions of the colons and commas of text, outside of its inner values
 	nans   finding // NaN, which was read as null
 }
@@ -144,7 +144,7 @@ func (j *jsonReader) name(first byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	j.key = bytes.Clone(raw)
+	j.key = append(j.key[:0], raw...)
 	name := jsonString(raw)
 	if _, err = j.peek(); err == nil && !j.take(":") {
 		err = j.unexpected()
