@@ -28,9 +28,12 @@ type Inventory struct {
 	Predecessors [][]byte `json:"predecessors,omitempty"`
 }
 
-// WithoutRetired returns the inventory without the settings that a cluster no longer has. Its warnings name those whose
-// loss changes the results of statements.
-func (in Inventory) WithoutRetired() (_ Inventory, warnings []string) {
+// WithoutRetired returns the inventory without the settings that a cluster with an execution version no longer has; 0
+// means the newest. Its warnings name those whose loss changes the results of statements.
+func (in Inventory) WithoutRetired(execution uint32) (_ Inventory, warnings []string) {
+	if execution != 0 && !model.UniformLike.In(execution) {
+		return in, nil
+	}
 	without := func(settings map[string]string) map[string]string {
 		settings = maps.Clone(settings)
 		for _, name := range slices.Sorted(maps.Keys(settings)) {

@@ -102,7 +102,7 @@ func (codes *Opcodes) outerCursors(program []operation) (cursors []int32) {
 // losesOuterRows reports whether a range may make an outer join omit the rows without a match. See
 // plannerWildcards for the cause. GLOB is not affected, and its index has another collation.
 func (c *Conn) losesOuterRows(r textRange) bool {
-	if !r.isOuter || c.like.optional || c.like.uniform {
+	if !r.isOuter || c.like.optional || c.like.keepsTests {
 		return false
 	}
 	x := c.searchedIndex(r)

@@ -30,7 +30,7 @@ func TestRestoreAcrossLikeMeanings(t *testing.T) {
 		` (select count(*) from seat not indexed where state not like 'tak%') from seat"`
 	const dropped = "correct the rows, and run: CREATE UNIQUE INDEX one_each"
 	o := newOperator(t, 0)
-	o.fails(fmt.Sprintf(`sql -f "%s"`, dump), 1, "`rsqld restore` of the dump keeps all rows")
+	o.fails(fmt.Sprintf(`sql -f "%s"`, dump), 1, "`rsqld restore` of the dump can load such rows")
 	for _, line := range []string{
 		`restore --yes "` + backup + `"`, `restore --yes "` + dump + `"`, `restore --yes --all "` + all + `"`,
 		`archive restore --yes "` + fileURL(store) + `"`,
@@ -48,6 +48,12 @@ func TestRestoreAcrossLikeMeanings(t *testing.T) {
 		t.Fatal(w.err.String())
 	}
 	mustContain(t, w.err.String(), dropped, "the setting sql.like_blobs=off is not restored")
+
+	earlier := newOperator(t, 0)
+	earlier.must("upgrade --back")
+	earlier.must(`restore --yes --all "` + all + `"`)
+	status, _ := earlier.must("sql -c .status")
+	mustContain(t, status, "setting.sql.like_blobs|off")
 }
 
 // A dump of the newest version loads again, and a restore prepares for the version of its cluster.

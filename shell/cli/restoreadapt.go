@@ -14,9 +14,9 @@ import (
 // A backup of all databases and an archive are uploaded as they are, unless they come from an execution version that
 // differs from the cluster's in what they contain.
 
-// withoutRetired returns what a cluster can have of a saved inventory, and warns of the rest.
-func (e *Environment) withoutRetired(saved restore.Inventory) restore.Inventory {
-	saved, warnings := saved.WithoutRetired()
+// withoutRetired returns what a cluster with an execution version can have of a saved inventory, and warns of the rest.
+func (e *Environment) withoutRetired(saved restore.Inventory, execution uint32) restore.Inventory {
+	saved, warnings := saved.WithoutRetired(execution)
 	for _, warning := range warnings {
 		fmt.Fprintf(e.Stderr, "warning: %s\n", repl.Visible(warning))
 	}

@@ -21,7 +21,7 @@ func Options(o sqlite.Options, version uint32) sqlite.Options {
 // A Conflict is a table whose definitions disagree with a row because of a blob.
 type Conflict struct {
 	Table string
-	// TextColumn contains the blob, and only blobs that are text. It is "" if there is no such column.
+	// TextColumn contains the blob, and can store all its blobs as text without harm. It is "" if there is no such column.
 	TextColumn string
 	blob       []byte
 	// IndexDiffers reports that an index has other entries than the rows give, and IndexUnproven that it may have.

@@ -162,14 +162,19 @@ func TestVirtualColumns(t *testing.T) {
 	}
 }
 
-// The remedy converts a column only if it has the blob, and no binary data.
+// The remedy converts a column only if it alone has the blob, and no binary data, numbers or keys.
 func TestTextColumn(t *testing.T) {
 	const table = "create table t(a, b); create index i on t(a) where a like 'k%';"
 	for sql, want := range map[string]string{
-		"create index j on t(a) where b collate nocase like 'k%'; insert into t values (x'7a', x'6b')": "b",
-		"insert into t values (x'6b', x'ff')":                                                    "a",
-		"insert into t values (x'6b', 1), (x'ff', 1)":                                            "",
-		"create index j on t(a) where substr(b, 2) like 'k%'; insert into t values (1, x'7a6b')": "",
+		"create index j on t(a) where b collate nocase like 'k%'; insert into t values (x'7a', x'6b')":                   "b",
+		"insert into t values (x'6b', 1), (cast('007' as blob), 1)":                                                      "",
+		"insert into t values (x'6b', x'6b')":                                                                            "",
+		"create table c(k references t(a)); insert into t values (x'6b', 1)":                                             "",
+		"create table c(k references t(b)); insert into t values (x'6b', 1)":                                             "a",
+		"alter table t add k references p; create index j on t(a) where k like 'k%'; insert into t values (1, 1, x'6b')": "",
+		"insert into t values (x'6b', x'ff')":                                                                            "a",
+		"insert into t values (x'6b', 1), (x'ff', 1)":                                                                    "",
+		"create index j on t(a) where substr(b, 2) like 'k%'; insert into t values (1, x'7a6b')":                         "",
 	} {
 		conflicts, err := Conflicts(written(t, table+sql, former, uniform))
 		if err != nil || len(conflicts) != 1 || conflicts[0].TextColumn != want {

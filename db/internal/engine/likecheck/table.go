@@ -96,22 +96,43 @@ func (t *table) loadDependents(conn *sqlite.Conn) error {
 
 func (t *table) quoted() string { return "main." + sqltext.QuoteName(t.name) }
 
-// textColumn returns the column that contains a blob, or "" if there is none, or if some of its blobs are no text.
-func (t *table) textColumn(conn *sqlite.Conn, blob []byte) (string, error) {
+// textColumn returns the column that contains a blob, if storing all its blobs as text changes nothing else. It returns
+// "" if there is none, or if several columns contain that blob.
+func (t *table) textColumn(conn *sqlite.Conn, blob []byte) (found string, err error) {
+	// The affinity of a column may turn a text that looks like a number into one.
+	const blobs = `SELECT %[1]s, CAST(CAST(%[1]s AS TEXT) AS NUMERIC) = CAST(%[1]s AS TEXT) FROM %[2]s WHERE typeof(%[1]s) = 'blob'`
+	holders := 0
 	for _, name := range t.plain {
 		hasBlob, isText := false, true
-		query := fmt.Sprintf("SELECT %s FROM %s WHERE typeof(%[1]s) = 'blob'", sqltext.QuoteName(name), t.quoted())
-		err := model.Query(conn, query, func(row *sqlite.Stmt) error {
-			value := row.Column(0).Bytes
+		err := model.Query(conn, fmt.Sprintf(blobs, sqltext.QuoteName(name), t.quoted()), func(row *sqlite.Stmt) error {
+			isNumber, value := row.ColumnInt64(1) != 0, row.Column(0).Bytes
 			hasBlob = hasBlob || bytes.Equal(value, blob)
-			isText = isText && utf8.Valid(value) && !slices.Contains(value, 0)
+			isText = isText && !isNumber && utf8.Valid(value) && !slices.Contains(value, 0)
 			return nil
 		})
-		if err != nil || (hasBlob && isText) {
-			return name, err
+		if err != nil {
+			return "", err
+		}
+		if hasBlob {
+			holders++
+		}
+		if hasBlob && isText {
+			found = name
 		}
 	}
-	return "", nil
+	if isKey, err := t.isInForeignKey(conn, found); err != nil || isKey || holders != 1 {
+		return "", err
+	}
+	return found, nil
+}
+
+// isInForeignKey reports whether a column is on either side of a foreign key. A text never equals the blob on the other.
+func (t *table) isInForeignKey(conn *sqlite.Conn, column string) (bool, error) {
+	const keys = `SELECT 1 FROM main.sqlite_schema AS s, builtin.pragma_foreign_key_list(s.name, 'main') AS k
+		WHERE s.type = 'table' AND s.rootpage AND (s.name = ?1 AND k."from" = ?2 OR k."table" = ?1 COLLATE NOCASE AND
+			coalesce(k."to", (SELECT name FROM builtin.pragma_table_info(?1, 'main') WHERE pk = k.seq + 1)) = ?2 COLLATE NOCASE)`
+	found, err := model.QueryAll(conn, keys, func(*sqlite.Stmt) bool { return true }, t.name, column)
+	return len(found) > 0, err
 }
 
 // staleTests returns for each stored column an expression that is 1 if the column differs from its definition.

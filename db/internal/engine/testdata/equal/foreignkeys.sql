@@ -73,7 +73,7 @@ insert into later values(78, 'x'); insert or rollback into p values(1, 1)
 !!! UNIQUE constraint failed: p.id (sqlite code 1555)
 --- dropping a parent
 drop table p
-!!! FOREIGN KEY constraint failed: rows of "defaults" have lost their parents in the dropped table "p", so the transaction was rolled back. To rebuild a table, create the new one under another name, copy all rows, drop the old one and then rename the new one, all in one transaction; do not rename the old one first, because the references follow it. To remove "p" for good, drop "defaults" first, or run DELETE FROM "p" first, which can delete rows of "defaults", or turn foreign keys off (PRAGMA foreign_keys=off before the transaction, or the setting sql.foreign_keys) (sqlite code 787)
+!!! FOREIGN KEY constraint failed: rows of "defaults" have lost their parents in the dropped table "p", so the transaction was rolled back. To rebuild a table, create the new one under another name, copy all rows, drop the old one and then rename the new one, all in one transaction; do not rename the old one first, because the references follow it. If the migration also runs on a SQLite file, send PRAGMA foreign_keys=off before that transaction, or the drop deletes the child rows there. To remove "p" for good, drop "defaults" first, or run DELETE FROM "p" first, which can delete rows of "defaults", or turn foreign keys off (PRAGMA foreign_keys=off before the transaction, or the setting sql.foreign_keys) (sqlite code 787)
 --- the PRAGMA that equals the value of the session
 pragma foreign_keys=on; pragma foreign_keys = 1; pragma foreign_keys(yes); pragma foreign_keys
 >>> 1
