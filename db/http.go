@@ -49,6 +49,10 @@ func (n *Node) FreeMemory(client string, bytes int) { n.endpoint.FreeText(client
 // MaxStatements returns the maximum number of statements of a request, so that other protocols can apply it before they decode one.
 func (n *Node) MaxStatements() int { return n.config.MaxStatements }
 
+// AppliedIndex returns the index of the last entry that this node has applied, so that other protocols need not wait for
+// an index to learn that it is a later one.
+func (n *Node) AppliedIndex() uint64 { return uint64(n.databases.Applied()) }
+
 // HasDatabase reports whether the database with a name has an id at this node, so that other protocols can discard the idle sessions
 // of a dropped one.
 func (n *Node) HasDatabase(name string, id uint64) bool {

@@ -337,6 +337,28 @@ func TestReaderStaysAtNearerNode(t *testing.T) {
 	})
 }
 
+// A session that ends after a few reads dials once, however often its pool has read.
+func TestShortSessionsDialOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const sessions = 10 * confirm.FewReads
+		f := newConfirming(3)
+		connector := f.connector(t, Config{Addresses: []string{"n2:1", "n1:1"}})
+		for range sessions {
+			conn, err := connector.Open(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			readFor(t, conn, 300*time.Millisecond)
+			conn.Close()
+		}
+		f.set(func() {
+			if dials := f.nodes[0].dials; dials > 0 {
+				t.Errorf("%d sessions have dialed the leader %d times", sessions, dials)
+			}
+		})
+	})
+}
+
 // A session that reads at the default level follows a near leader, unless its user has chosen the nodes.
 func TestReaderFollowsNearLeader(t *testing.T) {
 	both := []string{"n2:1", "n1:1"}

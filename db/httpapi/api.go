@@ -169,6 +169,9 @@ func (a *API) libsqlRoutes() {
 	if node, refreshes := a.node.(interface{ RefreshDatabases(context.Context) }); refreshes {
 		options.Refresh = node.RefreshDatabases
 	}
+	if node, tells := a.node.(interface{ AppliedIndex() uint64 }); tells {
+		options.Applied = node.AppliedIndex
+	}
 	a.streamRoutes(options)
 	a.mux.Handle("POST /v1/session", hrana.KeepIndex(a.requireUser(a.libsql, jsonBody)))
 	a.mux.Handle("POST /v1/namespaces/{name}/create", a.forCluster(identity.RoleAdmin, a.changeDatabase("create", createArguments), optionsBody))

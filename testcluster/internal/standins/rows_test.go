@@ -54,8 +54,16 @@ func TestScanReportsLostRows(t *testing.T) {
 		t.Errorf("an error of the SQL must end the rows as on a file: %v, %v", failures, err)
 	}
 	// No memory would hold this result, so its first row also proves that Query does not receive all of it.
-	scanned, failures, err = scanAll("SELECT value, zeroblob(1000) FROM generate_series(1, 1000000000)", stop)
+	const endless = "SELECT value, zeroblob(1000) FROM generate_series(1, 1000000000)"
+	left, err := pool.Query(endless)
+	check(t, err)
+	scanned, failures, err = scanAll(endless, stop)
 	if len(failures) != 1 || err == nil || !errors.Is(failures[0], err) {
 		t.Errorf("after %d rows and the loss of the node, Scan returns %v, and Err %v", scanned, failures, err)
+	}
+	for left.Next() && left.Scan(new(int), new([]byte)) == nil {
+	}
+	if closed := left.Close(); closed == nil || left.Err() == nil {
+		t.Errorf("after a loop that ends at the error of Scan, Close returns %v, and Err %v", closed, left.Err())
 	}
 }

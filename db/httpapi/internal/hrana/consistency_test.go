@@ -37,3 +37,21 @@ func TestOwnWrites(t *testing.T) {
 		s.pipeline(t, late, `{"requests":[{"type":"describe","sql":"select * from t"}]}`).expect(t, http.StatusOK, `"name":"added"`)
 	})
 }
+
+// A statement that needs no index does not wait for that of its request, and the response has no earlier one.
+func TestNoWaitForLaterIndex(t *testing.T) {
+	withServers(t, 1, func(t *testing.T, s *servers) {
+		s.pipeline(t, 1, executeBody("create table t(a)"))
+		const later = "1000000"
+		for _, level := range []string{"local", "linearizable", "strong"} {
+			for _, sql := range []string{"select * from t", "pragma table_info(t)", "insert into t values(1)"} {
+				start := time.Now() // virtual
+				a := s.pipeline(t, 1, executeBody(sql), "X-Rsqld-Level", level, "X-Rsqld-Index", later)
+				a.expect(t, http.StatusOK, `"cols"`)
+				if index, took := a.header.Get("X-Rsqld-Index"), time.Since(start); index != later || took >= time.Second {
+					t.Errorf("%s at %s takes %v, and returns the index %s", sql, level, took, index)
+				}
+			}
+		}
+	})
+}

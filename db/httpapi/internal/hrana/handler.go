@@ -39,6 +39,8 @@ type Options struct {
 	Database func(r *http.Request) string
 	// Refresh, if not nil, gives the node a moment to learn of databases that were dropped.
 	Refresh func(context.Context)
+	// Applied, if not nil, returns the index of the last entry that the node has applied.
+	Applied func() uint64
 	// Hold takes memory for the decoded body and the response of a request, which have grown to a size in bytes, until the
 	// request ends. The default takes none.
 	Hold func(r *http.Request, size int) error
@@ -180,7 +182,9 @@ func (h *handler) open(r *http.Request) (*stream, *refusal) {
 	if err != nil {
 		return nil, &refusal{status: http.StatusServiceUnavailable, code: failureOf(err).Code, message: err.Error()}
 	}
-	return &stream{user: h.User(r), database: h.Database(r), conn: conn, release: release, all: &h.stored}, nil
+	return &stream{
+		user: h.User(r), database: h.Database(r), conn: conn, release: release, all: &h.stored, applied: h.Applied,
+	}, nil
 }
 
 // resume returns the stream of a token, or nil after it has forwarded the request.

@@ -13,7 +13,7 @@ import (
 // has lost. If a response replaced that index by a newer one before any node has seen it, the client would never learn
 // of the loss. So a response repeats the index of its request until a node has checked it.
 
-// askTime limits askForIndex. A node refuses a lost index at once, and waits only if it lags.
+// askTime limits askForIndex. A node refuses a lost index at once. Only a proxy can meet one that lags, and waits.
 const askTime = time.Second
 
 // namedIndex is what a stream knows of the index that its request has named.
@@ -52,6 +52,11 @@ func (s *stream) askForIndex(ctx context.Context, sql string) {
 		return
 	}
 	if s.conn.Transaction() != driver.TxNone || s.level == driver.LevelLocal && sqltext.IsSelect(sql) {
+		return
+	}
+	// A recovery continues above all indexes that it has lost, so a node that lags need not wait to know this one is not.
+	if s.applied != nil && s.named.unchecked > s.applied() {
+		s.named = namedIndex{}
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)

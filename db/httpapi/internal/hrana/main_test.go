@@ -83,6 +83,7 @@ func (s *servers) handler(n *whole.Node, streamIdle time.Duration) http.Handler 
 	s.cluster.Cleanup(func() { connector.Close() })
 	idle := make(chan *driver.Conn, 8)
 	return hrana.New(hrana.Options{
+		Applied: n.DB().AppliedIndex,
 		Session: func(r *http.Request) (*driver.Conn, func(bool), error) {
 			release := func(conn *driver.Conn) func(bool) {
 				s.sessions.Add(1)

@@ -52,6 +52,8 @@ type stream struct {
 	// level is that of the request.
 	level driver.Level
 	named namedIndex
+	// applied is [Options.Applied].
+	applied func() uint64
 	// lost is the commit of another stream whose result a repeated request needs, or nil.
 	lost *driver.CommitID
 	// lone is the commit of the last request if it did nothing else. Otherwise it is nil.

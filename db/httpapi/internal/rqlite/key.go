@@ -19,7 +19,8 @@ func (c *call) checkKey(k kind, statements []driver.Statement) error {
 		return nil
 	}
 	return badRequest(errors.New("an Idempotency-Key protects one write, and this request has several statements; " +
-		"nothing was executed: add the parameter transaction, or send each statement with a key of its own"))
+		"nothing was executed: add the parameter transaction and leave out any BEGIN and COMMIT, " +
+		"or send each statement with a key of its own"))
 }
 
 func mayWrite(s driver.Statement) bool {

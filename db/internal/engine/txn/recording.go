@@ -30,7 +30,7 @@ func (r *recording) checkSize(step *commandpb.Step) error {
 		return model.TooLarge("log.max_entry", command.MaxBytes, "bytes of statements and arguments in one transaction")
 	}
 	if len(r.steps) >= command.MaxStatements {
-		return fmt.Errorf("%w; to load rows, put 1,000 into each INSERT, and use no transaction",
+		return fmt.Errorf("%w; to load rows, put 1,000 into each INSERT",
 			model.TooLarge("max_statements", command.MaxStatements, "statements that write in one transaction"))
 	}
 	return nil
