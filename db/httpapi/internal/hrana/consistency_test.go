@@ -38,20 +38,19 @@ func TestOwnWrites(t *testing.T) {
 	})
 }
 
-// A statement that needs no index does not wait for that of its request, and the response has no earlier one.
+// A statement that needs no index does not wait for that of its request at a node that lags, and the response repeats it.
 func TestNoWaitForLaterIndex(t *testing.T) {
-	withServers(t, 1, func(t *testing.T, s *servers) {
-		s.pipeline(t, 1, executeBody("create table t(a)"))
-		const later = "1000000"
-		for _, level := range []string{"local", "linearizable", "strong"} {
-			for _, sql := range []string{"select * from t", "pragma table_info(t)", "insert into t values(1)"} {
-				start := time.Now() // virtual
-				a := s.pipeline(t, 1, executeBody(sql), "X-Rsqld-Level", level, "X-Rsqld-Index", later)
-				a.expect(t, http.StatusOK, `"cols"`)
-				if index, took := a.header.Get("X-Rsqld-Index"), time.Since(start); index != later || took >= time.Second {
-					t.Errorf("%s at %s takes %v, and returns the index %s", sql, level, took, index)
-				}
-			}
+	withServers(t, 3, func(t *testing.T, s *servers) {
+		leader := s.cluster.Leader().Number()
+		late := leader%3 + 1
+		s.pipeline(t, late, executeBody("create table t(a)", "select * from t"))
+		s.cluster.Network.Cut(func(from, to int) bool { return to == late && from != 0 }, 0)
+		written := s.pipeline(t, leader, executeBody("insert into t values(1)")).header.Get("X-Rsqld-Index")
+		start := time.Now() // virtual
+		a := s.pipeline(t, late, executeBody("pragma table_info(t)"), "X-Rsqld-Level", "local", "X-Rsqld-Index", written)
+		a.expect(t, http.StatusOK, `"value":"a"`)
+		if index, took := a.header.Get("X-Rsqld-Index"), time.Since(start); index != written || took >= time.Second {
+			t.Errorf("the request takes %v, and returns the index %s instead of %s", took, index, written)
 		}
 	})
 }
