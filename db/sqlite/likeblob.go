@@ -20,7 +20,7 @@ func (c *Conn) SetUniformLike(on bool) {
 func (c *Conn) chooseLike() {
 	wanted := c.like.uniform || c.switches&LikeBlobs != 0 || (c.defaults.LikeBlobs && c.switches&NoLikeBlobs == 0)
 	if on := wanted && !c.basic; on != c.like.blobs && c.db != 0 {
-		c.allowRanges(!on)
+		c.allowRanges(!on, false)
 		c.like.blobs = on
 	}
 }

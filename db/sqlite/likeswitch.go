@@ -101,10 +101,10 @@ func (codes *Opcodes) outerCursors(program []operation) (cursors []int32) {
 
 // losesOuterRows reports whether a range may make an outer join omit the rows without a match. See
 // plannerWildcards for the cause. GLOB is not affected, and its index has another collation.
-func (c *Conn) losesOuterRows(r textRange) bool {
-	if !r.isOuter || c.like.optional || c.like.keepsTests {
+func (s *Stmt) losesOuterRows(r textRange) bool {
+	if !r.isOuter || s.c.like.optional || s.keepsTests() {
 		return false
 	}
-	x := c.searchedIndex(r)
+	x := s.c.searchedIndex(r)
 	return x == nil || isNoCase(unsafe.Slice(at[uintptr](x.FazColl), x.FnColumn)[r.column])
 }
