@@ -1,32 +1,16 @@
 package standins
 
 import (
-	"context"
 	"database/sql"
 	"errors"
-	"log/slog"
-	"net/url"
-	"path/filepath"
 	"testing"
 
-	"github.com/rsqld/rsqld/db"
 	rsqld "github.com/rsqld/rsqld/db/driver"
-	"github.com/rsqld/rsqld/db/standin"
 )
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // TestAlwaysConcurrent proves that the setting alone lets the transactions of a program overlap.
 func TestAlwaysConcurrent(t *testing.T) {
-	config := db.Config{Data: t.TempDir(), Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}
-	node, err := db.Open(t.Context(), config)
-	check(t, err)
-	defer func() { check(t, node.Abort(context.Background())) }()
+	node := startNode(t)
 	admin, err := node.Connector().Open(t.Context())
 	check(t, err)
 	defer admin.Close()
@@ -36,14 +20,11 @@ func TestAlwaysConcurrent(t *testing.T) {
 		check(t, err)
 		check(t, results.Close())
 	}
-	dsn := "rsqld://" + node.Address() + "/?cred=" + url.QueryEscape(filepath.Join(config.Data, "admin.pem"))
 	expect := func(lock string, want bool) {
 		t.Helper()
-		name, err := standin.ParseName(dsn + "&_txlock=" + lock)
-		check(t, err)
-		pool := sql.OpenDB(plain{name: name})
+		pool := sql.OpenDB(plain{name: node.name("&_txlock=" + lock)})
 		defer pool.Close()
-		_, err = pool.Exec("CREATE TABLE IF NOT EXISTS a(n); CREATE TABLE IF NOT EXISTS b(n)")
+		_, err := pool.Exec("CREATE TABLE IF NOT EXISTS a(n); CREATE TABLE IF NOT EXISTS b(n)")
 		check(t, err)
 		write := func(table string, meanwhile func()) error {
 			tx, err := pool.Begin()

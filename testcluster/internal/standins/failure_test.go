@@ -5,13 +5,9 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
-	"log/slog"
-	"net/url"
-	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/rsqld/rsqld/db"
 	rsqld "github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/standin"
 )
@@ -49,16 +45,8 @@ func TestOutageLeavesNoTransaction(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	config := db.Config{Data: t.TempDir(), Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}
-	node, err := db.Open(t.Context(), config)
-	must(node, err)
-	config.Listen = node.Address()
-	stop := func() { must(nil, node.Abort(context.Background())) }
-	defer stop()
-	cred := url.QueryEscape(filepath.Join(config.Data, "admin.pem"))
-	name, err := standin.ParseName("rsqld://" + config.Listen + "/?cred=" + cred)
-	must(name, err)
-	pool := sql.OpenDB(plain{name: name, stop: stop})
+	node := startNode(t)
+	pool := sql.OpenDB(plain{name: node.name(""), stop: node.abort})
 	defer pool.Close()
 	must(pool.Exec("CREATE TABLE t(n)"))
 	for i, test := range []struct {
@@ -78,8 +66,7 @@ func TestOutageLeavesNoTransaction(t *testing.T) {
 		if !is || failed.ExtendedCode != test.code || !strings.HasPrefix(failed.Message, "database is locked") {
 			t.Errorf("%+v: %#v", test, err)
 		}
-		node, err = db.Open(t.Context(), config)
-		must(node, err)
+		node.start()
 		other := sql.OpenDB(node.Connector())
 		must(other.Exec("DELETE FROM t WHERE false")) // waits for the election
 		if test.before != "" {

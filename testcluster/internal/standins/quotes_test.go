@@ -1,15 +1,8 @@
 package standins
 
 import (
-	"context"
 	"database/sql"
-	"log/slog"
-	"net/url"
-	"path/filepath"
 	"testing"
-
-	"github.com/rsqld/rsqld/db"
-	"github.com/rsqld/rsqld/db/standin"
 )
 
 // A connection keeps texts in double quotes across an upgrade. Its LIKE matches blobs from that upgrade on.
@@ -20,10 +13,7 @@ func TestQuotesOutliveUpgrades(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	config := db.Config{Data: t.TempDir(), Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}
-	node, err := db.Open(t.Context(), config)
-	must(node, err)
-	defer func() { must(nil, node.Abort(context.Background())) }()
+	node := startNode(t)
 	admin, err := node.Connector().Open(t.Context())
 	must(admin, err)
 	defer admin.Close()
@@ -34,9 +24,7 @@ func TestQuotesOutliveUpgrades(t *testing.T) {
 	}
 	must(admin.ExecContext(t.Context(), "CREATE TABLE t(b)", nil))
 	upgrade("back")
-	cred := url.QueryEscape(filepath.Join(config.Data, "admin.pem"))
-	name, err := standin.ParseName("rsqld://" + node.Address() + "/?cred=" + cred)
-	must(name, err)
+	name := node.name("")
 	const write = `INSERT INTO t VALUES (x'61') RETURNING "text" || (b LIKE 'a')`
 	var open []*sql.Tx
 	uses := map[string]func(*sql.DB) *sql.Row{

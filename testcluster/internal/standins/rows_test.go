@@ -5,36 +5,16 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
-	"log/slog"
-	"net/url"
-	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/rsqld/rsqld/db"
-	"github.com/rsqld/rsqld/db/standin"
 )
 
 const endless = "SELECT value, zeroblob(1000) FROM generate_series(1, 1000000000)"
 
-// startNode returns a connector for a new node, and a function that stops the node at once.
-func startNode(t *testing.T) (connector driver.Connector, stop func()) {
-	config := db.Config{Data: t.TempDir(), Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}
-	node, err := db.Open(t.Context(), config)
-	check(t, err)
-	stop = func() { check(t, node.Abort(context.Background())) }
-	t.Cleanup(stop)
-	cred := url.QueryEscape(filepath.Join(config.Data, "admin.pem"))
-	name, err := standin.ParseName("rsqld://" + node.Address() + "/?cred=" + cred)
-	check(t, err)
-	return plain{name: name}, stop
-}
-
 // The end of the program's context ends the rows with its own error, and adds no row that fails. The test uses the
 // driver directly, because database/sql may close the rows before the driver notices.
 func TestCancelledRowsEndAtOnce(t *testing.T) {
-	connector, _ := startNode(t)
-	conn, err := connector.Connect(t.Context())
+	conn, err := plain{name: startNode(t).name("")}.Connect(t.Context())
 	check(t, err)
 	defer func() { check(t, conn.Close()) }()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -54,8 +34,8 @@ func TestCancelledRowsEndAtOnce(t *testing.T) {
 
 // A program that checks Scan, but not Rows.Err, does not take the loss of its node for the end of its rows.
 func TestScanReportsLostRows(t *testing.T) {
-	connector, stop := startNode(t)
-	pool := sql.OpenDB(connector)
+	node := startNode(t)
+	pool := sql.OpenDB(plain{name: node.name("")})
 	defer pool.Close()
 	// scanAll continues after an error of Scan, and checks that the rows before it are the numbers from 1 on.
 	scanAll := func(query string, afterFirst func()) (scanned int, failures []error, final error) {
@@ -87,7 +67,7 @@ func TestScanReportsLostRows(t *testing.T) {
 	// No memory would hold the endless result, so its first row also proves that Query does not receive all of it.
 	left, err := pool.Query(endless)
 	check(t, err)
-	scanned, failures, err = scanAll(endless, stop)
+	scanned, failures, err = scanAll(endless, node.abort)
 	if len(failures) != 1 || err == nil || !errors.Is(failures[0], err) {
 		t.Errorf("after %d rows and the loss of the node, Scan returns %v, and Err %v", scanned, failures, err)
 	}

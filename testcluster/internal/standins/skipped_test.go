@@ -1,17 +1,12 @@
 package standins
 
 import (
-	"context"
 	"database/sql"
 	"fmt"
 	"log"
-	"log/slog"
-	"net/url"
-	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/standin"
 )
 
@@ -25,13 +20,7 @@ func TestSkippedWritesAreLogged(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	config := db.Config{Data: t.TempDir(), Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}
-	node, err := db.Open(t.Context(), config)
-	must(node, err)
-	defer func() { must(nil, node.Abort(context.Background())) }()
-	cred := url.QueryEscape(filepath.Join(config.Data, "admin.pem"))
-	name, err := standin.ParseName("rsqld://" + node.Address() + "/?cred=" + cred)
-	must(name, err)
+	name := startNode(t).name("")
 	name.Traits = standin.Traits{QueriesRunLast: true, LazyQueries: true}
 	pool := sql.OpenDB(plain{name: name})
 	defer pool.Close()
