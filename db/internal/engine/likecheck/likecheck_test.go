@@ -162,13 +162,15 @@ func TestVirtualColumns(t *testing.T) {
 	}
 }
 
-// The remedy converts a column only if it alone has the blob, and no binary data, numbers or keys.
+// The remedy converts a column only if the blob has come from it, and it has no binary data, numbers or keys.
 func TestTextColumn(t *testing.T) {
 	const table = "create table t(a, b); create index i on t(a) where a like 'k%';"
 	for sql, want := range map[string]string{
-		"create index j on t(a) where b collate nocase like 'k%'; insert into t values (x'7a', x'6b')":                   "b",
+		"create index j on t(a) where b collate nocase like 'k%'; insert into t values ('z', x'6b')":                     "b",
 		"insert into t values (x'6b', 1), (cast('007' as blob), 1)":                                                      "",
-		"insert into t values (x'6b', x'6b')":                                                                            "",
+		"insert into t values (x'6b', x'6b')":                                                                            "a",
+		"create index j on t(b) where substr(a, 2) like 'k%'; insert into t values (x'7a6b', x'6b')":                     "",
+		"create index j on t(a) where substr(a, 2) like 'k%'; insert into t values (x'7a6b', x'6b')":                     "",
 		"create table c(k references t(a)); insert into t values (x'6b', 1)":                                             "",
 		"create table c(k references t(b)); insert into t values (x'6b', 1)":                                             "a",
 		"alter table t add k references p; create index j on t(a) where k like 'k%'; insert into t values (1, 1, x'6b')": "",
@@ -180,6 +182,28 @@ func TestTextColumn(t *testing.T) {
 		if err != nil || len(conflicts) != 1 || conflicts[0].TextColumn != want {
 			t.Errorf("%s: got %+v, %v, want %q", sql, conflicts, err, want)
 		}
+	}
+}
+
+// The remedy changes no generated column on which another table relies.
+func TestTextColumnBehindGeneratedOne(t *testing.T) {
+	for _, kind := range []string{"stored", "virtual"} {
+		table := "create table t(id integer primary key, a, g as (a) " + kind + " unique); create index i on t(id) where g like 'k%';"
+		for other, want := range map[string]string{
+			"create table c(k references t(G) on update set null)": "",
+			"create table c(k references t)":                       "a",
+			"create virtual table f using fts5(g, content=t)":      "",
+		} {
+			conflicts, err := Conflicts(written(t, table+other+"; insert into t(a) values (x'6b')", former, uniform))
+			if err != nil || len(conflicts) != 1 || conflicts[0].TextColumn != want {
+				t.Errorf("%s, %s: got %+v, %v, want %q", kind, other, conflicts, err, want)
+			}
+		}
+	}
+	const implicit = "create table t(a primary key); create index i on t(a) where a like 'k%'; create table c(k references t);"
+	conflicts, err := Conflicts(written(t, implicit+"insert into t values (x'6b')", former, uniform))
+	if err != nil || len(conflicts) != 1 || conflicts[0].TextColumn != "" {
+		t.Errorf("a primary key with a child: got %+v, %v", conflicts, err)
 	}
 }
 

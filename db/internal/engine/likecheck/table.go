@@ -1,12 +1,10 @@
 package likecheck
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
@@ -18,6 +16,8 @@ type table struct {
 	name   string
 	checks []string
 	stored []sqltext.StoredColumn
+	// indexes contains the definitions of the indexes that may call LIKE or GLOB.
+	indexes []string
 	// plain contains the columns that are not generated, and required the generated ones that must not be NULL.
 	plain, virtual, required []string
 	// relied contains the virtual columns on whose values a foreign key or one of the searches relies.
@@ -28,16 +28,22 @@ type table struct {
 
 // listTables returns the tables in the order of their names.
 func listTables(conn *sqlite.Conn) (tables []*table, err error) {
-	const definitions = `SELECT t.name, t.sql, d.sql
+	const definitions = `SELECT t.name, t.sql, d.sql, d.type
 		FROM main.sqlite_schema AS d JOIN main.sqlite_schema AS t ON t.name = d.tbl_name COLLATE NOCASE
 		WHERE d.rootpage > 0 AND t.type = 'table' AND (instr(lower(d.sql), 'like') OR instr(lower(d.sql), 'glob'))
 		ORDER BY t.name`
 	err = model.Query(conn, definitions, func(row *sqlite.Stmt) error {
-		name := row.ColumnText(0)
-		if sqltext.MayMatchPatterns(row.ColumnText(2)) && (tables == nil || tables[len(tables)-1].name != name) {
+		name, definition := row.ColumnText(0), row.ColumnText(2)
+		if !sqltext.MayMatchPatterns(definition) {
+			return nil
+		}
+		if tables == nil || tables[len(tables)-1].name != name {
 			t := &table{name: name}
 			t.checks, t.stored = sqltext.TableExpressions(row.ColumnText(1))
 			tables = append(tables, t)
+		}
+		if t := tables[len(tables)-1]; row.ColumnText(3) == "index" {
+			t.indexes = append(t.indexes, definition)
 		}
 		return nil
 	})
@@ -95,45 +101,6 @@ func (t *table) loadDependents(conn *sqlite.Conn) error {
 }
 
 func (t *table) quoted() string { return "main." + sqltext.QuoteName(t.name) }
-
-// textColumn returns the column that contains a blob, if storing all its blobs as text changes nothing else. It returns
-// "" if there is none, or if several columns contain that blob.
-func (t *table) textColumn(conn *sqlite.Conn, blob []byte) (found string, err error) {
-	// The affinity of a column may turn a text that looks like a number into one.
-	const blobs = `SELECT %[1]s, CAST(CAST(%[1]s AS TEXT) AS NUMERIC) = CAST(%[1]s AS TEXT) FROM %[2]s WHERE typeof(%[1]s) = 'blob'`
-	holders := 0
-	for _, name := range t.plain {
-		hasBlob, isText := false, true
-		err := model.Query(conn, fmt.Sprintf(blobs, sqltext.QuoteName(name), t.quoted()), func(row *sqlite.Stmt) error {
-			isNumber, value := row.ColumnInt64(1) != 0, row.Column(0).Bytes
-			hasBlob = hasBlob || bytes.Equal(value, blob)
-			isText = isText && !isNumber && utf8.Valid(value) && !slices.Contains(value, 0)
-			return nil
-		})
-		if err != nil {
-			return "", err
-		}
-		if hasBlob {
-			holders++
-		}
-		if hasBlob && isText {
-			found = name
-		}
-	}
-	if isKey, err := t.isInForeignKey(conn, found); err != nil || isKey || holders != 1 {
-		return "", err
-	}
-	return found, nil
-}
-
-// isInForeignKey reports whether a column is on either side of a foreign key. A text never equals the blob on the other.
-func (t *table) isInForeignKey(conn *sqlite.Conn, column string) (bool, error) {
-	const keys = `SELECT 1 FROM main.sqlite_schema AS s, builtin.pragma_foreign_key_list(s.name, 'main') AS k
-		WHERE s.type = 'table' AND s.rootpage AND (s.name = ?1 AND k."from" = ?2 OR k."table" = ?1 COLLATE NOCASE AND
-			coalesce(k."to", (SELECT name FROM builtin.pragma_table_info(?1, 'main') WHERE pk = k.seq + 1)) = ?2 COLLATE NOCASE)`
-	found, err := model.QueryAll(conn, keys, func(*sqlite.Stmt) bool { return true }, t.name, column)
-	return len(found) > 0, err
-}
 
 // staleTests returns for each stored column an expression that is 1 if the column differs from its definition.
 func (t *table) staleTests() (tests []string) {
