@@ -33,13 +33,13 @@ type Terminal struct {
 	last   string // the line of the editor when the user pressed Ctrl-C
 }
 
-// SaveTerminal returns a function that restores the current mode of the terminal, for a program that ends without
-// Close.
+// SaveTerminal returns a function that restores the current mode of the terminal and ends bracketed paste mode. A program
+// that ends without Close needs it.
 func SaveTerminal() (restore func()) {
 	restoreMode := saveMode()
 	return func() {
-		fmt.Print(pasteModeOff)
 		restoreMode()
+		fmt.Print(pasteModeOff)
 	}
 }
 
@@ -130,8 +130,11 @@ func (t *Terminal) Prompt(prompt string) (string, error) {
 	if t.plain {
 		return withoutCutLine(t.readPlain(prompt))
 	}
+	defer SaveTerminal()()
+	if !t.isNarrow(prompt) { // without the line editor, nothing would act on these keys
+		disableSignalKeys()
+	}
 	fmt.Print(pasteModeOn)
-	defer fmt.Print(pasteModeOff)
 	t.held, t.indent = "", ""
 	for before, after := "", ""; ; {
 		line, err := t.edit(prompt, before, after)
@@ -170,7 +173,7 @@ func (t *Terminal) Prompt(prompt string) (string, error) {
 func (t *Terminal) edit(prompt, before, after string) (string, error) {
 	t.pasted = nil
 	t.last = ""
-	isNarrow := t.columns < utf8.RuneCountInString(prompt)+minEditColumns
+	isNarrow := t.isNarrow(prompt)
 	line, err := t.keyboard.serve(func() (string, error) {
 		if isNarrow {
 			return t.readPlain(prompt)
@@ -192,6 +195,11 @@ func (t *Terminal) edit(prompt, before, after string) (string, error) {
 		return withoutCutLine(line, err)
 	}
 	return line, err
+}
+
+// isNarrow reports whether the terminal leaves too little room after a prompt to edit a line.
+func (t *Terminal) isNarrow(prompt string) bool {
+	return t.columns < utf8.RuneCountInString(prompt)+minEditColumns
 }
 
 // Remember adds an entry to the history and its file.

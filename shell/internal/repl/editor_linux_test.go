@@ -77,10 +77,8 @@ func TestTerminal(t *testing.T) {
 		{"lines within a line", "select ();\x02\x02" + paste("1,\r\t2") + "3\r", `["select (1,\n\t23);"]`},
 		{"lines during a search", "\x12" + paste("select\r5") + paste(",\r6;") + "\r", `["select\n5,\n6;"]`},
 		{"CR LF without marks", "select 'a\r\nb';\r", `["select 'a\nb';"]`},
-		{"typed text", "select", "select"}, // from its echo on, the terminal sends no signal for Ctrl-C until the next prompt
-		{"control characters", paste(" '\x03\x04\x1b[A␉';") + "\r", `["select '\x03\x04\x1b[A␉';"]`},
-		{"typed text again", "select 1", "select 1"},
-		{"Ctrl-C on three half-typed lines", "\x03select 2\x03select 3\x03select 4;\r", `["select 4;"]`},
+		{"control characters", paste("select '\x03\x04\x1b[A␉';") + "\r", `["select '\x03\x04\x1b[A␉';"]`},
+		{"Ctrl-C on three half-typed lines", "select 1\x03select 2\x03select 3\x03select 4;\r", `["select 4;"]`},
 		{"2 MB", paste(long) + "\r", fmt.Sprintf("[%d bytes, %08x]", len(long), crc32.ChecksumIEEE([]byte(long)))},
 		{"a statement that runs", "wait;\r", `["wait;"]`},
 		{"text pasted meanwhile, without marks", "select 'a\t\tb';\r", `["select 'a\t\tb';"]`},
@@ -99,6 +97,21 @@ func TestInterruptDiscardsWaitingInput(t *testing.T) {
 	p.Await("output", "flood\r\nflood\r\n")
 	p.Send("\x03")
 	p.Await("Ctrl-C", "-- skipped 2 statements, beginning with: drop table a;")
+}
+
+// TestInterruptWhilePasteIsShown proves that Ctrl-C discards a paste although the line editor is not running. The
+// lines exceed the buffer of the terminal, so the shell is still printing them.
+func TestInterruptWhilePasteIsShown(t *testing.T) {
+	p := startTerminal(t, "shell")
+	line := "-- " + strings.Repeat("x", 500) + "\r"
+	p.Send(string(pasteBegin) + "drop table a;\r" + strings.Repeat(line, maxShownLines) + string(pasteEnd))
+	p.Await("the paste", promptMore)
+	p.Send("\x03select 1;\r")
+	p.Await("the next statement", `["`)
+	p.Await("its end", "\n")
+	if got, want := p.Text(p.Line()-1, p.Line()), `["select 1;"]`+"\n"; got != want {
+		t.Errorf("the shell runs %q, want %q", got, want)
+	}
 }
 
 // TestPasteMode proves that bracketed paste mode is enabled only at a prompt: not while a statement runs, while the

@@ -108,7 +108,7 @@ func enter(s screen, line string) {
 		s.Send(text + "\r")
 		return
 	}
-	if text != "" { // before the shell reads keys, Ctrl-C is a signal
+	if text != "" { // the line editor does not show text while more keys are waiting
 		s.Send(text)
 		s.Await(line, text)
 	}

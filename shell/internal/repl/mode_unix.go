@@ -1,0 +1,22 @@
+//go:build unix
+
+package repl
+
+import "golang.org/x/sys/unix"
+
+// changeMode changes the mode of the terminal on standard input.
+func changeMode(change func(*unix.Termios)) error {
+	mode, err := unix.IoctlGetTermios(unix.Stdin, getMode)
+	if err != nil {
+		return err
+	}
+	change(mode)
+	return unix.IoctlSetTermios(unix.Stdin, setMode, mode)
+}
+
+// disableSignalKeys makes the terminal send Ctrl-C and Ctrl-Z as keys. The line editor does so only while it waits for a
+// key, and Ctrl-C must also discard a paste that the shell is still printing.
+func disableSignalKeys() {
+	// It fails if the terminal is closed, which the next read reports.
+	_ = changeMode(func(mode *unix.Termios) { mode.Lflag &^= unix.ISIG })
+}
