@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
 var modulesOfNode = regexp.MustCompile(`minio|aws-sdk-go|automemlimit`)
@@ -47,12 +49,12 @@ func TestClientCopy(t *testing.T) {
 // moveToCopy returns a new module with the files of a program, and with the replacements that the manual gives.
 func moveToCopy(t *testing.T, program string) (dir string) {
 	dir = t.TempDir()
-	check(t, os.CopyFS(dir, os.DirFS(program)))
+	harness.Must(t, os.CopyFS(dir, os.DirFS(program)))
 	run(t, dir, nil, "go", "mod", "init", "example.com/moved")
 	clone, err := filepath.Abs(root)
-	check(t, err)
+	harness.Must(t, err)
 	page, err := os.ReadFile(filepath.Join(root, "docs", "move.md"))
-	check(t, err)
+	harness.Must(t, err)
 	lines := regexp.MustCompile(`go mod edit -replace (\S+)=\$HOME/rsqld(/bin/client\S*)`)
 	for _, found := range lines.FindAllStringSubmatch(string(page), -1) {
 		run(t, dir, nil, "go", "mod", "edit", "-replace", found[1]+"="+clone+found[2])

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/rsqld/rsqld/testcluster"
+	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
 var rates = flag.Bool("rates", false, "also compare the rates of the stand-ins with that of the driver rsqld")
@@ -79,26 +80,26 @@ var differences = []difference{
 func startCluster(t *testing.T, databases ...string) string {
 	config := testcluster.Config{Nodes: 3, Dir: t.TempDir(), Seed: 1, ElectionTimeout: 2 * time.Second}
 	c, err := testcluster.Start(t.Context(), config)
-	check(t, err)
-	t.Cleanup(func() { check(t, c.Close()) })
+	harness.Must(t, err)
+	t.Cleanup(func() { harness.Must(t, c.Close()) })
 	for _, name := range databases {
-		check(t, c.Node(1).CreateDatabase(t.Context(), name))
+		harness.Must(t, c.Node(1).CreateDatabase(t.Context(), name))
 	}
 	admin, err := c.Node(1).Connector().Open(t.Context())
-	check(t, err)
+	harness.Must(t, err)
 	results, err := admin.Control(t.Context(), "set", "sql.transactions=concurrent", "sql.recursive_triggers=on")
-	check(t, err)
-	check(t, results.Close())
-	check(t, admin.Close())
+	harness.Must(t, err)
+	harness.Must(t, results.Close())
+	harness.Must(t, admin.Close())
 	return "rsqld://" + c.Address(2) + "/%s?cred=" + c.Credential()
 }
 
 // results runs the program calls in an empty directory.
 func results(t *testing.T, program string, environment ...string) (all map[string]string, files []os.DirEntry) {
 	dir := t.TempDir()
-	check(t, json.Unmarshal([]byte(run(t, dir, environment, program)), &all))
+	harness.Must(t, json.Unmarshal([]byte(run(t, dir, environment, program)), &all))
 	files, err := os.ReadDir(dir)
-	check(t, err)
+	harness.Must(t, err)
 	return all, files
 }
 
@@ -146,7 +147,7 @@ var builds = map[string]string{
 
 func manual(t *testing.T) string {
 	page, err := os.ReadFile(filepath.Join(root, "docs", "move.md"))
-	check(t, err)
+	harness.Must(t, err)
 	return string(page)
 }
 

@@ -6,26 +6,27 @@ import (
 	"testing"
 
 	rsqld "github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
 // TestAlwaysConcurrent proves that the setting alone lets the transactions of a program overlap.
 func TestAlwaysConcurrent(t *testing.T) {
 	node := startNode(t)
 	admin, err := node.Connector().Open(t.Context())
-	check(t, err)
+	harness.Must(t, err)
 	defer admin.Close()
 	set := func(setting string) {
 		t.Helper()
 		results, err := admin.Control(t.Context(), "set", setting)
-		check(t, err)
-		check(t, results.Close())
+		harness.Must(t, err)
+		harness.Must(t, results.Close())
 	}
 	expect := func(lock string, want bool) {
 		t.Helper()
 		pool := sql.OpenDB(plain{name: node.name("&_txlock=" + lock)})
 		defer pool.Close()
 		_, err := pool.Exec("CREATE TABLE IF NOT EXISTS a(n); CREATE TABLE IF NOT EXISTS b(n)")
-		check(t, err)
+		harness.Must(t, err)
 		write := func(table string, meanwhile func()) error {
 			tx, err := pool.Begin()
 			if err != nil {
@@ -37,7 +38,7 @@ func TestAlwaysConcurrent(t *testing.T) {
 			meanwhile()
 			return tx.Commit()
 		}
-		check(t, write("a", func() {
+		harness.Must(t, write("a", func() {
 			if err := write("b", func() {}); want && err != nil || !want && !errors.Is(err, rsqld.ErrBusy) {
 				t.Errorf("_txlock=%s: the inner transaction returns %v", lock, err)
 			}

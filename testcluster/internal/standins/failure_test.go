@@ -10,6 +10,7 @@ import (
 
 	rsqld "github.com/rsqld/rsqld/db/driver"
 	"github.com/rsqld/rsqld/db/standin"
+	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
 // plain is a stand-in without arguments and conversions. It calls stop before a statement that has a parameter.
@@ -41,9 +42,7 @@ func TestOutageLeavesNoTransaction(t *testing.T) {
 	const insert, fatal = "INSERT INTO t VALUES (0);", "INSERT INTO t VALUES (?);"
 	must := func(_ any, err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		harness.Must(t, err)
 	}
 	node := startNode(t)
 	pool := sql.OpenDB(plain{name: node.name(""), stop: node.abort})

@@ -9,14 +9,8 @@ import (
 
 	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/db/standin"
+	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // testNode is a cluster of one node, which stops at the end of its test.
 type testNode struct {
@@ -35,12 +29,12 @@ func startNode(t *testing.T) *testNode {
 // start starts the node. After abort, it has its former address and data.
 func (n *testNode) start() {
 	node, err := db.Open(n.t.Context(), n.config)
-	check(n.t, err)
+	harness.Must(n.t, err)
 	n.Node, n.config.Listen = node, node.Address()
 }
 
 // abort stops the node at once.
-func (n *testNode) abort() { check(n.t, n.Abort(context.Background())) }
+func (n *testNode) abort() { harness.Must(n.t, n.Abort(context.Background())) }
 
 func (n *testNode) dsn() string {
 	return "rsqld://" + n.config.Listen + "/?cred=" + url.QueryEscape(filepath.Join(n.config.Data, "admin.pem"))
@@ -49,6 +43,6 @@ func (n *testNode) dsn() string {
 // name returns the parsed DSN, with further options such as "&_txlock=immediate".
 func (n *testNode) name(options string) *standin.Name {
 	name, err := standin.ParseName(n.dsn() + options)
-	check(n.t, err)
+	harness.Must(n.t, err)
 	return name
 }

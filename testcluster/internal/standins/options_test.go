@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
 // knownOptions contains the compile options in which a driver and a node may differ, by the reason.
@@ -45,12 +47,12 @@ func TestManualHasAllTags(t *testing.T) {
 	run(t, dir, nil, "go", "mod", "download", mattn)
 	source := strings.TrimSpace(run(t, dir, nil, "go", "list", "-mod=mod", "-m", "-f", "{{.Dir}}", mattn))
 	files, err := filepath.Glob(filepath.Join(source, "*.go"))
-	check(t, err)
+	harness.Must(t, err)
 	page, count := manual(t), 0
 	constraint, tags := regexp.MustCompile(`(?m)^//go:build .*`), regexp.MustCompile(`\w*sqlite\w+`)
 	for _, file := range files {
 		text, err := os.ReadFile(file)
-		check(t, err)
+		harness.Must(t, err)
 		for _, tag := range tags.FindAllString(string(constraint.Find(text)), -1) {
 			if count++; !strings.Contains(page, "`"+tag+"`") {
 				t.Errorf("the manual does not have the tag %s", tag)

@@ -3,15 +3,15 @@ package standins
 import (
 	"database/sql"
 	"testing"
+
+	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
 // A connection keeps texts in double quotes across an upgrade. Its LIKE matches blobs from that upgrade on.
 func TestQuotesOutliveUpgrades(t *testing.T) {
 	must := func(_ any, err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		harness.Must(t, err)
 	}
 	node := startNode(t)
 	admin, err := node.Connector().Open(t.Context())

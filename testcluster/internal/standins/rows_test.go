@@ -7,6 +7,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
 const endless = "SELECT value, zeroblob(1000) FROM generate_series(1, 1000000000)"
@@ -15,17 +17,17 @@ const endless = "SELECT value, zeroblob(1000) FROM generate_series(1, 1000000000
 // driver directly, because database/sql may close the rows before the driver notices.
 func TestCancelledRowsEndAtOnce(t *testing.T) {
 	conn, err := plain{name: startNode(t).name("")}.Connect(t.Context())
-	check(t, err)
-	defer func() { check(t, conn.Close()) }()
+	harness.Must(t, err)
+	defer func() { harness.Must(t, conn.Close()) }()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	result, err := conn.(driver.QueryerContext).QueryContext(ctx, endless, nil)
-	check(t, err)
+	harness.Must(t, err)
 	defer result.Close()
 	rows := result.(driver.RowsColumnScanner)
 	cancel()
 	for err = rows.NextRow(); err == nil; err = rows.NextRow() {
-		check(t, rows.ScanColumn(driver.ScanContext{}, 0, new(int)))
+		harness.Must(t, rows.ScanColumn(driver.ScanContext{}, 0, new(int)))
 	}
 	if err != context.Canceled {
 		t.Errorf("the rows end with %v", err)
@@ -40,7 +42,7 @@ func TestScanReportsLostRows(t *testing.T) {
 	// scanAll continues after an error of Scan, and checks that the rows before it are the numbers from 1 on.
 	scanAll := func(query string, afterFirst func()) (scanned int, failures []error, final error) {
 		rows, err := pool.Query(query)
-		check(t, err)
+		harness.Must(t, err)
 		defer rows.Close()
 		for rows.Next() {
 			var n int
@@ -66,7 +68,7 @@ func TestScanReportsLostRows(t *testing.T) {
 	}
 	// No memory would hold the endless result, so its first row also proves that Query does not receive all of it.
 	left, err := pool.Query(endless)
-	check(t, err)
+	harness.Must(t, err)
 	scanned, failures, err = scanAll(endless, node.abort)
 	if len(failures) != 1 || err == nil || !errors.Is(failures[0], err) {
 		t.Errorf("after %d rows and the loss of the node, Scan returns %v, and Err %v", scanned, failures, err)

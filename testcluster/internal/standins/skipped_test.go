@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/rsqld/rsqld/db/standin"
+	"github.com/rsqld/rsqld/testcluster/internal/harness"
 )
 
 // skippingRuns gives each run of the test its own table, because a process logs a statement only once.
@@ -16,9 +17,7 @@ var skippingRuns int
 func TestSkippedWritesAreLogged(t *testing.T) {
 	must := func(_ any, err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		harness.Must(t, err)
 	}
 	name := startNode(t).name("")
 	name.Traits = standin.Traits{QueriesRunLast: true, LazyQueries: true}
