@@ -12,8 +12,12 @@ import (
 )
 
 // textColumn returns the column from which a matched blob has come, if storing all its blobs as text changes nothing
-// outside of its row. It returns "" if there is none, or if the blob may have come from another column.
+// outside of its row, except through triggers. It returns "" if there is none, or if the blob may have come from another
+// column.
 func (t *table) textColumn(conn *sqlite.Conn, blob []byte) (found string, err error) {
+	if t.searches != nil { // the UPDATE may change a generated column, and leave its FTS5 index behind
+		return "", nil
+	}
 	// The affinity of a column may turn a text that looks like a number into one.
 	const blobs = `SELECT %[1]s, CAST(CAST(%[1]s AS TEXT) AS NUMERIC) = CAST(%[1]s AS TEXT) FROM %[2]s WHERE typeof(%[1]s) = 'blob'`
 	sources := 0
@@ -38,7 +42,7 @@ func (t *table) textColumn(conn *sqlite.Conn, blob []byte) (found string, err er
 			found = name
 		}
 	}
-	if sources != 1 || t.searches != nil { // the UPDATE may change a generated column, and leave its FTS5 index behind
+	if found == "" || sources != 1 {
 		return "", nil
 	}
 	if changesKey, err := t.mayChangeKey(conn, found); err != nil || changesKey {
