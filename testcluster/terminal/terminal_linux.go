@@ -66,6 +66,21 @@ func Start(t testing.TB, command *exec.Cmd, columns int) *Terminal {
 	return Attach(t, master, master, cmp.Or(columns, 80))
 }
 
+// Mode returns the current mode of a terminal that Start has made.
+func (p *Terminal) Mode() (mode *unix.Termios) {
+	p.t.Helper()
+	conn, err := p.output.SyscallConn()
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	var modeErr error
+	err = conn.Control(func(fd uintptr) { mode, modeErr = unix.IoctlGetTermios(int(fd), unix.TCGETS) })
+	if err := errors.Join(err, modeErr); err != nil {
+		p.t.Fatal(err)
+	}
+	return mode
+}
+
 // Send sends input as a user types or pastes it.
 func (p *Terminal) Send(text string) {
 	p.t.Helper()

@@ -11,12 +11,6 @@ import (
 	"github.com/peterh/liner"
 )
 
-// Escape sequences for bracketed paste mode, in which the terminal marks pasted text.
-const (
-	pasteModeOn  = "\x1b[?2004h"
-	pasteModeOff = "\x1b[?2004l"
-)
-
 // Terminal is the Editor for a terminal, which must be standard input and output.
 type Terminal struct {
 	liner    *liner.State
@@ -24,7 +18,7 @@ type Terminal struct {
 	folds    folds
 	keyboard *keyboard
 	plain    bool   // the terminal cannot edit a line
-	restore  func() // result of SaveTerminal
+	restore  func() // result of saveWithoutPaste
 	columns  int    // the width of the terminal when liner last measured it
 
 	held   string // pasted text before the line of the editor
@@ -33,29 +27,9 @@ type Terminal struct {
 	last   string // the line of the editor when the user pressed Ctrl-C
 }
 
-// SaveTerminal returns a function that restores the current mode of the terminal and ends bracketed paste mode. A program
-// that ends without Close needs it.
-func SaveTerminal() (restore func()) {
-	restoreMode := saveMode()
-	return func() {
-		restoreMode()
-		fmt.Print(pasteModeOff)
-	}
-}
-
-// saveMode returns a function that restores the current mode of the terminal, if there is one.
-func saveMode() (restore func()) {
-	mode, err := liner.TerminalMode()
-	return func() {
-		if err == nil {
-			_ = mode.ApplyMode() // fails if the terminal is closed
-		}
-	}
-}
-
 // NewTerminal returns an Editor that controls the terminal until Close. It calls complete when the user presses Tab.
 func NewTerminal(history *History, complete func(line string, pos int) (head string, completions []string, tail string)) (*Terminal, error) {
-	t := &Terminal{history: history, folds: folds{}, plain: !liner.TerminalSupported(), restore: SaveTerminal()}
+	t := &Terminal{history: history, folds: folds{}, plain: !liner.TerminalSupported(), restore: saveWithoutPaste()}
 	t.keyboard = &keyboard{terminal: os.Stdin}
 	if t.plain {
 		t.liner = liner.NewLiner()
@@ -130,7 +104,7 @@ func (t *Terminal) Prompt(prompt string) (string, error) {
 	if t.plain {
 		return withoutCutLine(t.readPlain(prompt))
 	}
-	defer SaveTerminal()()
+	defer saveWithoutPaste()()
 	if !t.isNarrow(prompt) { // without the line editor, nothing would act on these keys
 		disableSignalKeys()
 	}

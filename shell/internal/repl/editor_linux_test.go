@@ -20,8 +20,9 @@ import (
 func init() { inTerminal["shell"] = shellInTerminal }
 
 // shellInTerminal is a shell that prints each statement that it receives. The statement "wait;" ends when the terminal
-// has sent something, "flood;" at an interrupt.
+// has sent something, "flood;" at an interrupt. "restore;" does what a signal does before it ends the program.
 func shellInTerminal() {
+	restore := SaveTerminal()
 	fake := newFake()
 	fake.prefix[""] = &answer{}
 	interrupts := make(chan os.Signal, 1)
@@ -34,6 +35,9 @@ func shellInTerminal() {
 		}
 		for request.SQL == "flood;" && ctx.Err() == nil {
 			fmt.Print(strings.Repeat("flood\n", 10_000))
+		}
+		if request.SQL == "restore;" {
+			restore()
 		}
 		if request.SQL != "wait;" {
 			return nil
@@ -111,6 +115,17 @@ func TestInterruptWhilePasteIsShown(t *testing.T) {
 	p.Await("its end", "\n")
 	if got, want := p.Text(p.Line()-1, p.Line()), `["select 1;"]`+"\n"; got != want {
 		t.Errorf("the shell runs %q, want %q", got, want)
+	}
+}
+
+// TestRestoreIsFinal proves that a shell which runs on after a signal has restored the terminal leaves its mode alone.
+func TestRestoreIsFinal(t *testing.T) {
+	p := startTerminal(t, "shell")
+	p.Send("restore;\r")
+	p.Await("the next prompt", pasteModeOn+"rsqld> ")
+	const normal = unix.ISIG | unix.ICANON | unix.ECHO
+	if flags := p.Mode().Lflag; flags&normal != normal {
+		t.Errorf("the terminal lacks the flags %#x", normal&^flags)
 	}
 }
 

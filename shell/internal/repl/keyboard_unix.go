@@ -31,7 +31,7 @@ type keyboard struct {
 	terminal *os.File
 	editor   *os.File // a pipe
 	prompts  chan struct{}
-	restore  func() // result of SaveTerminal
+	restore  func() // result of saveWithoutPaste
 	// isReading is set until a prompt has received its line end. Ctrl-D ends a prompt without one.
 	isReading bool
 	// hasAborted is set from abortKeys until the end of the prompt.

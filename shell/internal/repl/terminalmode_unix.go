@@ -2,7 +2,11 @@
 
 package repl
 
-import "golang.org/x/sys/unix"
+import (
+	"sync"
+
+	"golang.org/x/sys/unix"
+)
 
 // changeMode changes the mode of the terminal on standard input.
 func changeMode(change func(*unix.Termios)) error {
@@ -20,3 +24,14 @@ func disableSignalKeys() {
 	// It fails if the terminal is closed, which the next read reports.
 	_ = changeMode(func(mode *unix.Termios) { mode.Lflag &^= unix.ISIG })
 }
+
+// detachInput replaces standard input by a pipe that stays empty, and returns the descriptor of the terminal. The line
+// editor changes the mode of standard input at each prompt, and no lock can stop it.
+var detachInput = sync.OnceValue(func() int {
+	var pipe [2]int
+	terminal, err := unix.Dup(unix.Stdin)
+	if err != nil || unix.Pipe(pipe[:]) != nil || unix.Dup2(pipe[0], unix.Stdin) != nil {
+		return unix.Stdin // without a free descriptor, the mode must still be restored
+	}
+	return terminal
+})
