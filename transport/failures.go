@@ -76,6 +76,9 @@ func (e *Endpoint) logPeerFailure(id raft.ID, address net.Addr, err error) {
 		kind, level = "unreachable", slog.LevelInfo // the peer may not have been started yet
 	case errors.As(err, new(*mismatch)), errors.Is(err, ErrRefused):
 		kind = "refused" // both sides report the same difference, as different errors
+		if errors.As(err, new(oldRelease)) {
+			kind = "too old" // such a peer may have refused this node first, for a reason that misleads
+		}
 		e.counters.refused.Add(1)
 	}
 	if e.rememberFailure(id, kind) {

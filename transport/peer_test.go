@@ -327,6 +327,16 @@ func TestLeastExecution(t *testing.T) {
 	await(t, "the refusal", func() bool { return len(r.logs.lines("node 3 runs a release that is too old")) > 0 })
 }
 
+// An old release may refuse this node first, because it misreads the fingerprints. That must not hide the steps of its upgrade.
+func TestOldReleaseIsNamedAfterItsRefusal(t *testing.T) {
+	r := newRealm(t)
+	a := r.start(1, func(c *Config) { c.LeastExecution = 2 })
+	a.logPeerFailure(3, address(3), ErrRefused)
+	older := r.start(3, func(c *Config) { c.Executions = executions("same everywhere")[:1] })
+	a.SetPeers(addresses([]*node{a, older}))
+	r.logs.await(t, "no connection with a peer", "node=1 peer=3", "node 3 runs a release that is too old")
+}
+
 // A peer that computes the version in use differently is refused, and each side logs one line with both fingerprints.
 func TestFingerprintMismatch(t *testing.T) {
 	r := newRealm(t)
