@@ -197,11 +197,11 @@ cross-build/%:
 cross-vet/%:
 	GOOS=$* $(GO) vet -unsafeptr=false -tags soak,figures,crash,clients,upgrade $(PACKAGES)
 
-# TestDebian upgrades from the package of release 0.11.0, as its own Makefile builds it.
-RELEASED_PACKAGE := bin/rsqld_0.11.0.deb
+# TestDebian upgrades from the package of release 0.12.0, as its own Makefile builds it.
+RELEASED_PACKAGE := bin/rsqld_0.12.0.deb
 $(RELEASED_PACKAGE):
 	@rm -rf $@.source && mkdir -p $@.source
-	@git archive -o $@.source/tar 7b56a3ba1efd52cda4c0d720bfd7c24531868e03 && tar -xf $@.source/tar -C $@.source
+	@git archive -o $@.source/tar ea6c82469f178817cf2a9ad677f687ee2401bd07 && tar -xf $@.source/tar -C $@.source
 	@$(MAKE) -C $@.source package
 	@mv $@.source/bin/package/*.deb $@ && rm -r $@.source
 

@@ -7,10 +7,10 @@ import (
 )
 
 // Version is the version of this program.
-const Version = "0.12.0"
+const Version = "0.13.0"
 
 // PreviousVersion is the release from which a cluster can be upgraded node by node, and to which it can return.
-const PreviousVersion = "0.11.0"
+const PreviousVersion = "0.12.0"
 
 // ExecutionVersion is a set of rules for the execution of entries, with the SQLite that executes them. It is the element
 // of Config.Versions.

@@ -23,7 +23,7 @@ const (
 	// directory, because `make release` hashes all files of the clone.
 	debian = "../../bin/debian-" + suite + ".tar"
 	// releasedPackage is built by `make debian`.
-	releasedPackage = "../../bin/rsqld_0.11.0.deb"
+	releasedPackage = "../../bin/rsqld_0.12.0.deb"
 )
 
 // service runs a script after an ordinary boot, and ends the container.

@@ -16,7 +16,8 @@ func upgradeCommand() command {
 		define: func(flags *pflag.FlagSet) action {
 			t := anyMember()
 			t.flags(flags)
-			back := flags.Bool("back", false, "return to the previous version, so that the previous release can be started again")
+			back := flags.Bool("back", false, "return to the previous execution version, as an old backup may need; "+
+				"a downgrade to "+db.PreviousVersion+" does not")
 			return func(ctx context.Context, e *Environment, _ []string) error {
 				o := repl.Call{Name: "upgrade"}
 				if *back {
@@ -24,8 +25,8 @@ func upgradeCommand() command {
 				}
 				err := e.perform(ctx, t, repl.Options{}, o)
 				if err == nil && *back {
-					fmt.Fprintf(e.Stderr, "next: start release %s on one node after the other. "+
-						"The setting cluster.upgrade is now manual.\n", db.PreviousVersion)
+					fmt.Fprintf(e.Stderr, "note: the cluster keeps this execution version until you run "+
+						"`rsqld set cluster.upgrade=auto`. A downgrade to %s does not need it.\n", db.PreviousVersion)
 				}
 				return err
 			}

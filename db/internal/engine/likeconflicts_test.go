@@ -34,7 +34,7 @@ func TestLikeStamp(t *testing.T) {
 	}
 }
 
-// No session can make LIKE skip blobs, and only the replacements of the previous release get no error for asking.
+// No session can make LIKE skip blobs, and only one exact text gets no error for asking.
 func TestUniformLike(t *testing.T) {
 	t.Parallel()
 	l, e := openAt(t, uint32(model.UniformLike))

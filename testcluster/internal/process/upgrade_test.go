@@ -34,6 +34,7 @@ func TestUpgrade(t *testing.T) {
 	newer := filepath.Join(t.TempDir(), "newer")
 	harness.Must(t, release.Build(filepath.Join("..", "..", "..", "deploy", "program"), ".", newer))
 	previous, newest := release.Newest().Execution, db.NewestExecution
+	earlier := newest - 1 // the previous release contains it, also if that is not its newest
 	defer func(current string) { Binary = current }(Binary)
 	Binary = older
 	u := &upgrade{t: t, nodes: Trio(t), chance: rand.New(rand.NewPCG(1, 1))}
@@ -49,8 +50,8 @@ func TestUpgrade(t *testing.T) {
 		{"forward, two nodes", newer, []int{0, 1}, nil, previous},
 		{"back before the change", older, []int{1, 0}, nil, previous},
 		{"forward", newer, []int{2, 1, 0}, nil, newest},
-		{"back after the change", newer, nil, []string{"upgrade", "back"}, previous},
-		{"the old program again", older, []int{0, 1, 2}, nil, previous},
+		{"back after the change", newer, nil, []string{"upgrade", "back"}, earlier},
+		{"the old program again", older, []int{0, 1, 2}, nil, earlier},
 		{"forward by hand", newer, []int{1, 2, 0}, []string{"upgrade"}, newest},
 		{"preferred leaders", newer, nil, []string{"set", "cluster.leaders=n1,n2"}, newest},
 		{"all nodes with preferred leaders", newer, []int{0, 1, 2}, nil, newest},

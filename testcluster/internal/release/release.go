@@ -76,6 +76,10 @@ var All = []Release{
 		Commit: "7b56a3ba1efd52cda4c0d720bfd7c24531868e03", Version: "0.11.0", Execution: 11,
 		Databases: true, ArchiveKey: true, Outages: true, BackupAll: true, Logins: true, Journals: true,
 	},
+	{
+		Commit: "ea6c82469f178817cf2a9ad677f687ee2401bd07", Version: "0.12.0", Execution: 12,
+		Databases: true, ArchiveKey: true, Outages: true, BackupAll: true, Logins: true, Journals: true,
+	},
 }
 
 // Newest returns the last release.

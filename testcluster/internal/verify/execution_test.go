@@ -107,8 +107,8 @@ func (n *node) checkVersion4(t *testing.T) {
 	}
 }
 
-// version5Rows selects everything that writeVersion5, writeVersion7, writeVersion8, writeVersion10, writeVersion11
-// and writeLong store.
+// version5Rows selects everything that writeVersion5, writeVersion7, writeVersion8, writeVersion10, writeVersion11,
+// writeVersion12 and writeLong store.
 const version5Rows = `
 SELECT rowid, what, quote(v) FROM switched ORDER BY rowid;`
 
@@ -247,6 +247,24 @@ DROP TABLE code`)
 func (n *node) checkVersion11(t *testing.T) {
 	t.Helper()
 	n.expect(t, "SELECT DISTINCT what, v FROM switched WHERE what IN ('missed', 'skipped') ORDER BY v", "missed,1\nskipped,2")
+}
+
+// writeVersion12 stores results that execution version 11 does not have: casefold, and LIKE on a blob in a definition
+// and after the one pragma that is ignored. The log must also keep a definition that later leaders refuse.
+func (n *node) writeVersion12(t *testing.T) {
+	t.Helper()
+	n.Run(t, "sql", "-c", `
+CREATE TABLE folded(name, matches AS (name LIKE 'ab%'), kind DEFAULT 'plain' CHECK (kind <> "misspelled"));
+INSERT INTO folded(name) VALUES (x'6162');
+PRAGMA like_blobs=false;
+INSERT INTO switched SELECT 'uniform', (matches + (name LIKE 'ab%')) || casefold('ÄB') FROM folded;
+DROP TABLE folded`)
+}
+
+// checkVersion12 checks the results of writeVersion12.
+func (n *node) checkVersion12(t *testing.T) {
+	t.Helper()
+	n.expect(t, "SELECT DISTINCT v FROM switched WHERE what = 'uniform'", "2äb")
 }
 
 // checkIncident checks that an incident of the release remains after its cause is gone.

@@ -127,6 +127,11 @@ func (s *stores) checkFeatures(t *testing.T, n *node, state string) {
 			n.in(name).checkVersion11(t)
 		}
 	}
+	if s.old.Execution >= 12 {
+		for _, name := range s.lasting() {
+			n.in(name).checkVersion12(t)
+		}
+	}
 }
 
 // checkUsers checks that old credentials permit what they did, and nothing more.

@@ -38,7 +38,8 @@ func (s *stores) checkOutage(t *testing.T, current programs, before map[string]s
 		n := s.openOutage(t, current)
 		n.Run(t, "set", "cluster.upgrade=auto")
 		stored := archive{dir: s.file(outage + ".archive"), key: n.archive.key}
-		n.awaitExecution(t, 11) // the next switch must check the blobs of shop, so it waits for the restore
+		// The switch to version 12 must check the blobs of shop, so it waits for the restore.
+		n.awaitExecution(t, max(servedVersion, s.old.Execution))
 		n.in(shop).Run(t, stored.after("archive", "--yes", "restore")...)
 		s.checkRows(t, n.awaitUpgrade(t), want)
 		s.checkDatabases(t, n, stopped)

@@ -4,11 +4,11 @@ package verify
 
 import (
 	"errors"
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/rsqld/rsqld/db"
 	"github.com/rsqld/rsqld/testcluster/internal/launch"
 	"github.com/rsqld/rsqld/testcluster/internal/release"
 )
@@ -18,15 +18,23 @@ const servedVersion = 11
 
 func needsStop(r release.Release) bool { return !r.StoresOnly && r.Execution < servedVersion }
 
+// skippedBlob has an index whose condition skips a blob up to execution version 11, and matches it afterwards.
+const skippedBlob = `CREATE TABLE doc(id INTEGER PRIMARY KEY, tags);
+CREATE INDEX stale ON doc(id) WHERE tags NOT LIKE '%keep%';
+INSERT INTO doc(tags) VALUES (CAST('keep' AS BLOB))`
+
 // TestStopAll kills all nodes of an old release under writes, and starts only the voters with the checkout. They must
 // accept writes without the learner, and not under the old rules. The learner is refused until it has the new program.
+// A blob then holds the cluster at servedVersion, where the write that repairs it must succeed.
 func TestStopAll(t *testing.T) {
-	forReleases(t, needsStop, func(t *testing.T, old, current programs) {
+	isOld := func(r release.Release) bool { return !r.StoresOnly && r.Execution <= servedVersion }
+	forReleases(t, isOld, func(t *testing.T, old, current programs) {
 		first := newNode(t, old.rsqld)
 		first.addArchive(t, old)
 		voters := startCluster(t, first)
 		learner := first.sibling(t, "learner").join(t, first, filepath.Join(first.Data, "join-token"), "--learner")
 		old.use(t, "schema", dsn(voters...))
+		first.Run(t, "sql", "-c", skippedBlob)
 		writer := startLoad(t, old, dsn(voters...))
 		writer.awaitWrites(t, 50)
 		for _, n := range append(voters, learner) {
@@ -45,21 +53,38 @@ func TestStopAll(t *testing.T) {
 			n.checkWrites(t, writer.acknowledged(t))
 		}
 
-		learner.launch(t)
-		launch.Await(t, "the refusal of the old program", func() error {
-			for _, n := range voters {
-				if strings.Contains(n.Log.String(), "take a backup, stop all nodes") {
-					return nil
-				}
-			}
-			return errors.New("no voter names the steps")
-		})
-		learner.Kill()
+		if needsStop(old.Release) {
+			checkOldLearner(t, learner, voters)
+		}
 		learner.Program = current.rsqld
-		learner.start(t).awaitExecution(t, db.NewestExecution)
+		learner.start(t)
+		launch.Await(t, "the warning about the blob", func() error {
+			if out, err := first.Try("status"); !strings.Contains(fmt.Sprint(out, err), `"doc"`) {
+				return fmt.Errorf("status does not name the table: %s%v", out, err)
+			}
+			return nil
+		})
+		first.awaitExecution(t, servedVersion)
+		first.Run(t, "sql", "-c", "DROP INDEX stale")
+		first.AwaitSuccess(t, "upgrade")
+		learner.awaitUpgrade(t)
 		learner.checkWrites(t, writer.acknowledged(t))
 		first.Run(t, "verify")
 		first.verifyArchive(t)
+	})
+}
+
+// checkOldLearner starts a learner whose program is too old, and waits until a voter names the way out.
+func checkOldLearner(t *testing.T, learner *node, voters []*node) {
+	learner.launch(t)
+	defer learner.Kill()
+	launch.Await(t, "the refusal of the old program", func() error {
+		for _, n := range voters {
+			if strings.Contains(n.Log.String(), "take a backup, stop all nodes") {
+				return nil
+			}
+		}
+		return errors.New("no voter names the steps")
 	})
 }
 

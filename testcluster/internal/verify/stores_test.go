@@ -92,6 +92,9 @@ func (s *stores) fill(t *testing.T, n *node, round string) {
 	if s.old.Execution == 11 {
 		n.writeVersion11(t)
 	}
+	if s.old.Execution >= 12 {
+		n.writeVersion12(t)
+	}
 }
 
 func (s *stores) writeStopped(t *testing.T) {

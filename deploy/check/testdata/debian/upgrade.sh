@@ -1,5 +1,5 @@
 found /released.deb
-rsqld version | grep '^rsqld 0\.11\.0 '
+rsqld version | grep '^rsqld 0\.12\.0 '
 
 # The package keeps the settings and does not restart the node, because the operator restarts one after the other.
 process=$(property MainPID)
@@ -13,7 +13,7 @@ rsqld sql -c "insert into city values('Oslo')"
 
 systemctl restart rsqld
 cities Lima Oslo
-test "$(rsqld version | grep -c '^rsqld 0\.11\.0 ')" = 0
+test "$(rsqld version | grep -c '^rsqld 0\.12\.0 ')" = 0
 cmp "/proc/$(property MainPID)/exe" /usr/bin/rsqld
 
 # An archive on a mounted file system. /archive.conf has the setting of docs/archive.md.
