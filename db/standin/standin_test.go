@@ -26,17 +26,26 @@ func resolve(t *testing.T, text string) (string, error) {
 func TestFiles(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
-	t.Setenv(filesVariable, "a.db=rsqld://h1,h2/a?spread=true; x/a.db=rsqld://h/x\n"+
-		filepath.Join(dir, "my file=1.db")+"=rsqld://h/m;twice.db=rsqld://h/1;twice.db=rsqld://h/2;")
+	in := func(name string) string { return filepath.Join(dir, name) }
+	t.Setenv(filesVariable, strings.Join([]string{
+		in("var/a.db") + "=rsqld://h1,h2/a?spread=true", " " + in("x/a.db") + "=rsqld://h/x\n" +
+			in("my file=1.db") + "=rsqld://h/m", in("twice.db") + "=rsqld://h/1", in("twice.db") + "=rsqld://h/2",
+		"bare.db=rsqld://h/bare", "./x/relative.db=rsqld://h/relative",
+		in("var/a.db") + "=http://127.0.0.1:4000?authToken=t", in("node.db") + "=$RSQLD_URL", "",
+	}, ";"))
 	for _, test := range []struct{ name, want string }{
 		{"var/a.db", "rsqld://h1,h2/a?spread=true"},
 		{"file:./var/a.db?_fk=1&mode=rwc", "rsqld://h1,h2/a?spread=true"},
 		{"x/a.db", "rsqld://h/x"},
+		{in("var") + "/../x//a.db", "rsqld://h/x"},
 		{"file:my%20file=1.db#part", "rsqld://h/m"},
 		{"file:rsqld://h/d?_fk=1&level=strong&cache=shared", "rsqld://h/d?level=strong"},
-		{"other/a.db", "matches both"},
 		{"twice.db", "several entries"},
-		{"b.db", "RSQLD_FILES='b.db=rsqld://"},
+		{"other/a.db", "RSQLD_FILES='" + in("other/a.db") + "=rsqld://"},
+		{"bare.db", "RSQLD_FILES='" + in("bare.db") + "=rsqld://"},
+		{"x/relative.db", "has no database"},
+		{"node.db", "has no database"},
+		{"ann's.db", `ann'\''s.db=rsqld://`},
 		{"file::memory:?cache=shared", "no database in memory"},
 		{"file:a.db?vfs=mine", "the key vfs is not supported"},
 		{"file:a.db?mode=write", "use ro, rw, rwc"},
@@ -45,6 +54,45 @@ func TestFiles(t *testing.T) {
 		if err == nil && got != test.want || err != nil && !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s is %q (%v), want %q", test.name, got, err, test.want)
 		}
+	}
+}
+
+// The operating system decides which names are one file: the entry must match exactly those that os.SameFile accepts.
+func TestFilesThroughLinks(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("links need a privilege")
+	}
+	dir := t.TempDir()
+	for _, err := range []error{
+		os.MkdirAll(dir+"/releases/1/bin", 0o700), os.Mkdir(dir+"/releases/2", 0o700),
+		os.Symlink("releases/1", dir+"/current"), os.Symlink("releases/1/bin", dir+"/bin"),
+		os.WriteFile(dir+"/releases/1/a.db", nil, 0o600), os.WriteFile(dir+"/releases/2/a.db", nil, 0o600),
+		os.WriteFile(dir+"/a.db", nil, 0o600),
+	} {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Chdir(dir + "/bin")
+	names := []string{
+		dir + "/current/a.db", dir + "/releases/1/a.db", dir + "/releases/2/a.db", dir + "/a.db", dir + "/bin/../a.db",
+	}
+	for _, entry := range names {
+		t.Setenv(filesVariable, entry+"=rsqld://h/a")
+		for _, name := range append(names, "../a.db", "../../2/a.db") {
+			named, err := os.Stat(entry)
+			opened, openErr := os.Stat(name)
+			if err != nil || openErr != nil {
+				t.Fatal(err, openErr)
+			}
+			if _, err := resolve(t, name); (err == nil) != os.SameFile(named, opened) {
+				t.Errorf("%s with the entry %s: %v", name, entry, err)
+			}
+		}
+	}
+	t.Setenv(filesVariable, dir+"/current/absent/a.db=rsqld://h/a")
+	if _, err := resolve(t, "../absent/a.db"); err != nil {
+		t.Errorf("a directory below a link need not exist: %v", err)
 	}
 }
 
@@ -119,6 +167,10 @@ func TestLeastWait(t *testing.T) {
 func TestErrorsHaveNoToken(t *testing.T) {
 	const secret = "abcdefghijklmnopqrstuvwxyz234567"
 	const token = "rsqld_app_" + secret + "_" + secret
+	path, err := filepath.Abs("a.db")
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, test := range []struct{ files, name string }{
 		{"a.db=" + token + "@h", "a.db"},
 		{"rsqld://" + token + "@h", "a.db"},
@@ -135,7 +187,7 @@ func TestErrorsHaveNoToken(t *testing.T) {
 		{"", "rsqld:/" + token + "@h"},
 		{"", token + "@h"},
 	} {
-		t.Setenv(filesVariable, test.files)
+		t.Setenv(filesVariable, strings.ReplaceAll(test.files, "a.db", path))
 		name, err := ParseName(test.name)
 		if err == nil {
 			_, err = Open(t.Context(), name, nil, nil)

@@ -28,8 +28,8 @@ const (
 	// leastEntries is the minimum number of entries that a suite must write, because some tests pass without a
 	// database.
 	leastEntries = 20
-	// suiteFile is the name of the file for suites that can be given one.
-	suiteFile = "suite.db"
+	// suiteFile is the name of the file for suites that can be given one. It is never created.
+	suiteFile = "/rsqld-suite.db"
 )
 
 func main() {

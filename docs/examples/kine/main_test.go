@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -38,7 +39,7 @@ type kine struct {
 func startKine(t *testing.T, dsn string) *kine {
 	k := &kine{process: newProcess(t)}
 	k.args = []string{os.Args[0], "-listen-address", k.address, "-compact-interval", "500ms"}
-	k.env = []string{"KINE_SERVER=1", "RSQLD_FILES=state.db=" + dsn}
+	k.env = []string{"KINE_SERVER=1", "RSQLD_FILES=" + filepath.Join(k.dir, "state.db") + "=" + dsn}
 	k.start()
 	var err error
 	k.Client, err = etcd.New(etcd.Config{Endpoints: []string{k.address}, Logger: zap.NewNop()})

@@ -40,7 +40,9 @@ func TestClientCopy(t *testing.T) {
 	}
 	dsn := fmt.Sprintf(startCluster(t, "shop"), "shop")
 	program := builderIn(dir, []string{"CGO_ENABLED=0"})(t, "")
-	printed := run(t, t.TempDir(), []string{"RSQLD_FILES=shop.db=" + dsn}, program, "shop.db", dsn)
+	home := t.TempDir()
+	mapped := "RSQLD_FILES=" + filepath.Join(home, "shop.db") + "=" + dsn
+	printed := run(t, home, []string{mapped}, program, "shop.db", dsn)
 	if printed != "sqlite3\nsqlite3,sqlite\nsqlite3,sqlite,rsqld\n" {
 		t.Errorf("the program prints %q", printed)
 	}

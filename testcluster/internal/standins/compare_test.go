@@ -32,7 +32,7 @@ var differences = []difference{
 	{"the name :memory:", "no database in memory", "`:memory:`"},
 	{"the name ", "no database in memory", "an empty name"},
 	{"the keys mode=memory", "no database in memory", "`mode=memory`"},
-	{"the name unmapped.db", "RSQLD_FILES='unmapped.db=rsqld://TOKEN@HOST", "a file without a database"},
+	{"the name unmapped.db", "/unmapped.db=rsqld://TOKEN@HOST", "a file without a database"},
 	{"a function", "function double is not supported", "a function or a collation"},
 	{"a function replaces that of SQLite", "function abs is not supported", "a function or a collation"},
 	{"a collation replaces that of SQLite", "collation nocase is not supported", "a function or a collation"},
@@ -95,8 +95,7 @@ func startCluster(t *testing.T, databases ...string) string {
 }
 
 // results runs the program calls in an empty directory.
-func results(t *testing.T, program string, environment ...string) (all map[string]string, files []os.DirEntry) {
-	dir := t.TempDir()
+func results(t *testing.T, dir, program string, environment ...string) (all map[string]string, files []os.DirEntry) {
 	harness.Must(t, json.Unmarshal([]byte(run(t, dir, environment, program)), &all))
 	files, err := os.ReadDir(dir)
 	harness.Must(t, err)
@@ -114,12 +113,13 @@ func TestSameAsTheDrivers(t *testing.T) {
 	for name, tags := range builds {
 		t.Run(name, func(t *testing.T) {
 			databases := []string{"mattn", "modernc", "glebarez", "empty"}
-			want, _ := results(t, original(t, tags))
+			want, _ := results(t, t.TempDir(), original(t, tags))
 			program, dsn, mapped := replaced(t, tags), startCluster(t, databases...), "RSQLD_FILES="
+			dir := t.TempDir()
 			for _, database := range databases {
-				mapped += database + ".db=" + fmt.Sprintf(dsn, database) + ";"
+				mapped += filepath.Join(dir, database) + ".db=" + fmt.Sprintf(dsn, database) + ";"
 			}
-			got, files := results(t, program, mapped, "RSQLD_MODERNC_VERSION="+version)
+			got, files := results(t, dir, program, mapped, "RSQLD_MODERNC_VERSION="+version)
 			if len(files) > 0 || len(got) != len(want) {
 				t.Errorf("the program has created %v and run %d scenarios, want %d", files, len(got), len(want))
 			}

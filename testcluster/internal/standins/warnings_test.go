@@ -19,7 +19,8 @@ func TestWarnings(t *testing.T) {
 	)
 	program := filepath.Join(t.TempDir(), "calls")
 	run(t, "calls", []string{"CGO_ENABLED=0"}, "go", "build", "-trimpath", "-tags", "libsqlite3", "-o", program)
-	t.Setenv("RSQLD_FILES", "a.db="+fmt.Sprintf(startCluster(t), "default"))
+	file := filepath.Join(t.TempDir(), "a.db")
+	t.Setenv("RSQLD_FILES", file+"="+fmt.Sprintf(startCluster(t), "default"))
 	t.Setenv("RSQLD_RECURSIVE_TRIGGERS", "off")
 	for _, c := range []struct{ variable, driver, keys, query, want, warning string }{
 		{"", "sqlite3", "", "SELECT 7", "7", "ignores the build tag libsqlite3"},
@@ -38,7 +39,7 @@ func TestWarnings(t *testing.T) {
 		{triggers + "maybe", "sqlite", "", recursion, "", "use on or off"},
 	} {
 		var log strings.Builder
-		command := exec.CommandContext(t.Context(), program, "open", c.driver, "a.db?"+c.keys, c.query, c.query)
+		command := exec.CommandContext(t.Context(), program, "open", c.driver, file+"?"+c.keys, c.query, c.query)
 		command.Env, command.Stderr = append(os.Environ(), strings.Fields(c.variable)...), &log
 		out, err := command.Output()
 		if string(out) != c.want+c.want || strings.Count(log.String(), c.warning) != 1 {

@@ -12,7 +12,7 @@ import (
 )
 
 // file is in RSQLD_FILES.
-const file = "file:suite.db"
+const file = "file:/rsqld-suite.db"
 
 func TestDatastore(t *testing.T) {
 	check := func(err error) {
