@@ -27,6 +27,7 @@ type fakeDemo struct {
 func (f *fakeDemo) Size() int            { return f.nodes }
 func (f *fakeDemo) Address(i int) string { return fmt.Sprintf("127.0.0.1:%d", 5000+i) }
 func (f *fakeDemo) Credential() string   { return "demo.pem" }
+func (f *fakeDemo) URL() string          { return "http://127.0.0.1:5000" }
 func (f *fakeDemo) note(format string, args ...any) error {
 	f.done = append(f.done, fmt.Sprintf(format, args...))
 	return nil

@@ -36,8 +36,12 @@ func TestScriptIsToldOfTheCopy(t *testing.T) {
 	writeFile(t, ".", "app.sql", dump)
 	w := newWorld("demo", "1", "app.sql")
 	w.connect, w.Stdin = connect, strings.NewReader("insert into t values(1);")
-	w.startDemo = func(ctx context.Context, nodes, _ int, dir string, _ *slog.Logger) (demoCluster, error) {
-		return testcluster.Start(ctx, testcluster.Config{Nodes: nodes, Dir: dir})
+	w.startDemo = func(ctx context.Context, nodes, _ int, dir string, log *slog.Logger) (demoCluster, error) {
+		c, err := testcluster.Start(ctx, testcluster.Config{Nodes: nodes, Dir: dir})
+		if err != nil {
+			return nil, err
+		}
+		return serveDemo(c, log)
 	}
 	if code := w.run(); code != 0 || !strings.Contains(w.err.String(), "app.sql itself does not change") {
 		t.Errorf("it exits with %d: %s", code, w.err.String())

@@ -43,7 +43,7 @@ func commandGroups() []commandGroup {
 var examples = map[string][]string{
 	"start":      {"--data n1 --listen 127.0.0.1:4001", "--data n2 --listen 127.0.0.1:4002 --join 127.0.0.1:4001 --join-token @n1/join-token"},
 	"init":       {"init db1.example.net:4001 --join-secret @join-secret"},
-	"demo":       {"demo", "demo shop.sqlite"},
+	"demo":       {"demo", "demo shop.sqlite", "demo 1 -- npm test"},
 	"login":      {"login prod --addr db1.example.net:4001 --token @operator.token", "login --use staging"},
 	"logout":     {"logout staging"},
 	"sql":        {`sql -c "select count(*) from item"`, "sql --database shop", "sql --all-databases -f migration.sql --journal migration.log"},

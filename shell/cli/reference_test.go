@@ -35,6 +35,7 @@ const otherVariables = `
 | ´RSQLD_TOKEN´ of ´start´ | the join token of a node with ´--join´ that has no other one and no secret. Clients ignore a join token in it |
 | ´AWS_…´, ´HTTPS_PROXY´, ´SSL_CERT_FILE´ | the [storage of the archive](archive-storage.md) |
 | ´RSQLD_FILES´, ´RSQLD_FILES_COMMAND´ | the databases of a [program that was written for SQLite](move.md#files) |
+| ´RSQLD_URL´, ´RSQLD_DSN´ | where a program finds the cluster of [´rsqld demo´](tests.md). The [package for Node.js](node.md) reads the first |
 | ´RSQLD_MODERNC_VERSION´ | the [version of modernc.org/sqlite](move.md#driver-versions) that such a program had |
 | ´RSQLD_BUILTIN_FUNCTIONS´ | the functions of such a program that [rsqld's own replace](move.md#regexp), such as ´regexp´ |
 | ´RSQLD_RECURSIVE_TRIGGERS´ | ´on´ makes the triggers of such a program recursive |

@@ -67,6 +67,9 @@ func (s *selection) selectTarget(flags *pflag.FlagSet, lookup func(string) (stri
 	}
 	if variables["token"] != "" {
 		delete(variables, "cred")
+		if variables["login"] == "" { // a demo empties it
+			delete(variables, "login")
+		}
 	}
 	if replaced, isSet := lookup("RSQLD_ADDR"); isSet && line.has("addr") && !line.hasUser() {
 		s.inherited = inherit(replaced, line, variables)
