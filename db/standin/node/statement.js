@@ -2,6 +2,7 @@
 const { EventEmitter } = require("node:events");
 const { isDate, isRegExp } = require("node:util").types;
 const { failure } = require("./errors.js");
+const { truncate } = require("./orms.js");
 
 /** @import { Session } from "./session.js" */
 /** @import { Row } from "./stream.js" */
@@ -9,6 +10,9 @@ const { failure } = require("./errors.js");
  * Schedule runs a task, and calls back with null and the values that it returns, or with its error.
  * @typedef {(self: EventEmitter, callback: unknown, task: (session: Session) => Promise<unknown[]>) => void} Schedule
  */
+
+/** The key of the Schedule of a Database. */
+const SCHEDULE = Symbol("schedule");
 
 /** @param {unknown[]} args @returns {Function | undefined} */
 const popCallback = (args) => (typeof args.at(-1) === "function" ? /** @type {Function} */ (args.pop()) : undefined);
@@ -20,16 +24,24 @@ class Statement extends EventEmitter {
   /** The rows that get() has yet to return. @type {Promise<Iterator<Row>> | undefined} */
   #rows;
   #isFinalized = false;
+  #database;
   #schedule;
   #maxRows;
 
-  /** @param {string} sql @param {Schedule} schedule @param {number} maxRows The most that get() will be asked for. */
-  constructor(sql, schedule, maxRows = Infinity) {
+  /**
+   * The statement is compiled only if a callback waits for its error.
+   * @param {{[SCHEDULE]: Schedule}} database @param {string} sql @param {Function} [callback]
+   * @param {number} [maxRows] The most that get() will be asked for.
+   */
+  constructor(database, sql, callback, maxRows = Infinity) {
     super();
+    if (!database?.[SCHEDULE]) throw new TypeError("Database object expected");
     if (typeof sql !== "string") throw new TypeError("SQL query expected");
     this.sql = sql;
-    this.#schedule = schedule;
+    this.#database = database;
+    this.#schedule = database[SCHEDULE];
     this.#maxRows = maxRows;
+    if (callback) this.#schedule(this, callback, (session) => session.call("describe", sql).then(() => []));
   }
 
   /** @param {any[]} args */
@@ -38,14 +50,19 @@ class Statement extends EventEmitter {
   /** @param {any[]} args */
   run(...args) {
     return this.#call(args, async (session) => {
-      const { changes = 0 } = await session.call("execute", this.sql, this.#params);
+      const { changes = 0 } = await (truncate(session, this.sql) ?? session.call("execute", this.sql, this.#params));
       Object.assign(this, { lastID: session.lastID, changes });
       return [];
     });
   }
 
   /** @param {any[]} args */
-  all(...args) { return this.#call(args, async (session) => [(await session.all(this.sql, this.#params)).rows]); }
+  all(...args) {
+    return this.#call(args, async (session) => {
+      const { rows } = await (truncate(session, this.sql) ?? session.all(this.sql, this.#params));
+      return [rows];
+    });
+  }
 
   /** get returns the next row. @param {any[]} args */
   get(...args) {
@@ -88,7 +105,7 @@ class Statement extends EventEmitter {
   finalize(callback) {
     if (callback) this.#schedule(this, callback, (session) => session.wait().then(() => []));
     this.#isFinalized = true;
-    return this;
+    return this.#database;
   }
 
   /** @param {any[]} args @param {(session: Session) => Promise<unknown[]>} task */
@@ -106,5 +123,6 @@ class Statement extends EventEmitter {
   }
 }
 
+exports.SCHEDULE = SCHEDULE;
 exports.Statement = Statement;
 exports.popCallback = popCallback;

@@ -14,6 +14,8 @@ db.all<{ id: number }>("select * from t where id = $id", { $id: 1 }, (error, row
 db.each<{ id: number }>("select * from t", (_, row) => row.id.toFixed(), (_, count) => count.toFixed());
 db.each<{ id: number }>("select * from t where id > ?", [1], (_, row) => row.id.toFixed());
 db.prepare("select ?", (error) => error?.message).bind(1).all((_, rows) => rows.length).finalize();
+const library: sqlite3.sqlite3 = sqlite3;
+new library.Statement(db, library.VERSION).finalize().close();
 // @ts-expect-error SQL is a string.
 db.exec(1);
 

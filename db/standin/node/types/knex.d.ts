@@ -1,5 +1,5 @@
 import type { Knex } from "knex";
 
-/** The `client` of Knex. Its `connection.filename` is a URL, by default RSQLD_URL. */
+/** The `client` of Knex. Its `connection.filename` is a URL or a file of RSQLD_FILES. The default is RSQLD_URL. */
 declare const Client: typeof Knex.Client;
 export = Client;
