@@ -1,7 +1,9 @@
 package driver
 
 import (
+	"database/sql"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -28,6 +30,60 @@ func TestKey(t *testing.T) {
 		if _, err := c.Execute(t.Context(), r); !errors.Is(err, ErrProtocol) {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+// A write that its key would not protect is refused before any part of it is sent. Other requests ignore their key.
+func TestKeyIsNeverIgnored(t *testing.T) {
+	for _, test := range []struct {
+		before, text string
+		isRefused    bool
+	}{
+		{"", "begin; savepoint a; insert; release a; commit", true},
+		{"", "savepoint a; savepoint b; insert; release a", true},
+		{"", "insert; begin; rollback", true},
+		{"", "begin; insert", true},
+		{"begin", "insert", true},
+		{"begin", "commit", true},
+		{"begin", "rollback; insert", true},
+		{"savepoint a", "release a", true},
+		{"", "begin; insert; commit", false},
+		{"", "begin; savepoint a; select 1; release a; commit", false},
+		{"", "savepoint a", false},
+		{"begin", "select 1", false},
+		{"begin", "rollback", false},
+	} {
+		f := newFake(1)
+		c := f.open(t, Config{})
+		if test.before != "" {
+			run(t, c, test.before)
+		}
+		sent, state := len(f.nodes[0].executed()), c.Transaction()
+		_, err := all(t.Context(), c, Request{SQL: test.text, Key: "k"})
+		isUntouched := len(f.nodes[0].executed()) == sent && c.Transaction() == state
+		if test.isRefused && !(errors.Is(err, ErrProtocol) && isUntouched) {
+			t.Errorf("%+v returns %v, and the node has executed %v", test, err, f.nodes[0].executed())
+		}
+		if !test.isRefused && err != nil {
+			t.Errorf("%+v: %v", test, err)
+		}
+	}
+}
+
+// Release 0.12.0 has sent named arguments in the order of the caller. A retry finds the result of such a request.
+func TestKeyWithUnsortedNames(t *testing.T) {
+	f := newFake(1)
+	f.nodes[0].serve = func(s *fakeSession, frame *sqlpb.ClientFrame) {
+		if x := frame.GetExecute(); x != nil && !slices.Equal(x.Statements[0].Names, []string{"b", "a"}) {
+			s.send(failed(x.Id, sqlpb.Class_CLASS_PROTOCOL, sqlpb.Retry_RETRY_NEVER, "used for another request"))
+			return
+		}
+		s.answer(frame)
+	}
+	retry := Request{SQL: "insert :a, :b", Args: []any{sql.Named("b", 2), sql.Named("a", 1)}, Key: "k"}
+	_, err := all(t.Context(), f.open(t, Config{}), retry)
+	if sent := f.nodes[0].executed(); err != nil || len(sent) != 2 || sent[1].Key != "k" {
+		t.Errorf("%v after the requests %v", err, sent)
 	}
 }
 

@@ -132,7 +132,10 @@ func (r *run) single(ctx context.Context, i int) error {
 // statement executes a step that is not COMMIT.
 func (r *run) statement(ctx context.Context, i int) error {
 	s := &r.steps[i]
-	request := driver.Request{SQL: s.sql, Args: s.args, Key: r.keyOf(i), ReadOnly: r.readOnly}
+	request := driver.Request{SQL: s.sql, Args: s.args, ReadOnly: r.readOnly}
+	if r.stream.conn.Transaction() == driver.TxNone { // in a transaction, the stream token prevents a repetition
+		request.Key = r.keyOf(i)
+	}
 	if isReadOnlyBegin(s.sql) {
 		request.SQL, request.ReadOnly = "BEGIN", true
 	}

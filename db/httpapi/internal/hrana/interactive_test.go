@@ -94,3 +94,27 @@ func TestInteractiveDatabaseID(t *testing.T) {
 		s.expectRows(t, 1, 1)
 	})
 }
+
+// With a key for each statement, a write is executed once at any node, and all else runs as without a key.
+func TestInteractiveKey(t *testing.T) {
+	withServers(t, 3, func(t *testing.T, s *servers) {
+		token := ""
+		for i, test := range []struct {
+			sql   string
+			sends int
+		}{
+			{"create table t(a)", 3}, {"insert into t values(1)", 3}, {"vacuum", 2}, {"pragma foreign_keys=off", 2},
+			{"begin immediate", 1}, {"insert into t values(2)", 1}, {"savepoint s", 1}, {"delete from t", 1},
+			{"rollback to s", 1}, {"commit", 2},
+			{"savepoint s", 1}, {"insert into t values(3)", 1}, {"release s", 1},
+		} {
+			body := fmt.Sprintf(`{"baton":%q,"stmt":{"sql":%q}}`, token, test.sql)
+			for node := range test.sends {
+				a := s.post(t, 1+node, "/v1/session", body, "Idempotency-Key", fmt.Sprint(i))
+				a.expect(t, http.StatusOK, `"type":"step_end"`)
+				token = a.field(t, batonField)
+			}
+		}
+		s.expectRows(t, 1, 3)
+	})
+}

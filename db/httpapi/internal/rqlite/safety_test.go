@@ -98,6 +98,9 @@ func TestIdempotencyKey(t *testing.T) {
 			{"/db/request", `["SELECT 1", "SELECT 2"]`, 200, 0},
 			{"/db/query", `["SELECT 1", "PRAGMA user_version"]`, 200, 0},
 			{"/db/load", "BEGIN; INSERT INTO t VALUES(1); COMMIT;", 200, 1},
+			{"/db/execute", `["BEGIN; SAVEPOINT a; INSERT INTO t VALUES(1); RELEASE a; COMMIT"]`, 200, 0},
+			{"/db/request", `["INSERT INTO t VALUES(1); BEGIN; ROLLBACK"]`, 200, 0},
+			{"/db/load", "SAVEPOINT a; SAVEPOINT b; INSERT INTO t VALUES(1); RELEASE a;", 200, 0},
 			{"/db/execute", `[` + insert + `,` + insert + `]`, 400, 0},
 			{"/db/request", `["BEGIN",` + insert + `,"COMMIT"]`, 400, 0},
 			{"/db/request?queue", `["SELECT 1; INSERT INTO t VALUES(1)", "SELECT 1"]`, 400, 0},
@@ -118,5 +121,26 @@ func TestIdempotencyKey(t *testing.T) {
 			}
 		}
 		run(t, sites[1], []step{scalar("SELECT count(*) FROM t", "integer", fmt.Sprint(total))})
+	})
+}
+
+// The members of a JSON object have no order, so a retry may name its arguments in another one.
+func TestKeyWithNamedArguments(t *testing.T) {
+	t.Parallel()
+	withSites(t, whole.Options{Nodes: 1}, func(t *testing.T, _ *whole.Cluster, sites []site) {
+		run(t, sites[1], []step{{"POST", "/db/execute", `["CREATE TABLE t(x)"]`, 200, `{"results":[{}]}`}})
+		for _, test := range []struct{ arguments, want string }{
+			{`{"c": "C", "a": "A", "b": "B"}, "D"`, `"rows_affected":1`},
+			{`{"a": "A", "b": "B", "c": "C"}, "D"`, `"rows_affected":1`},
+			{`"D", {"b": "X", "c": "C"}, {"a": "A", "b": "B"}`, `"rows_affected":1`},
+			{`{"c": "A", "a": "B", "b": "C"}, "D"`, "used for another request"},
+		} {
+			body := `[["INSERT INTO t VALUES(:a || :b || :c || ?)", ` + test.arguments + `]]`
+			got := send(t, sites[1], "POST", "/db/execute", body, "Idempotency-Key", "k")
+			if !strings.Contains(got.body, test.want) {
+				t.Errorf("%s: %s", test.arguments, got.body)
+			}
+		}
+		run(t, sites[1], []step{scalar("SELECT group_concat(x) FROM t", "text", `"ABCD"`)})
 	})
 }
