@@ -115,10 +115,34 @@ func TestScriptBeyondLimitLeavesNoTransaction(t *testing.T) {
 	})
 }
 
-// As in SQLite, the program can complete the transaction of a script after an SQL error.
+// A failed script that contains the end of its transaction does not swallow the later writes of its pool.
+func TestSQLErrorEndsTransactionOfScript(t *testing.T) {
+	const failing = "insert into t values('a'); savepoint s; insert into t values(null);"
+	for _, script := range []string{
+		"begin;" + failing + "release s; commit",
+		"begin;" + failing + "rollback",
+		"begin; commit; begin immediate;" + failing + "end; begin",
+		"savepoint outer;" + failing + "release outer",
+		"begin; savepoint s; insert into t values('a'); insert into child values(1); commit",
+	} {
+		for _, cleanup := range []string{"select 1", "rollback"} {
+			withScriptPools(t, func(c *Cluster, pool, _ *sql.DB) {
+				execAll(c, pool, "create table parent(id primary key)",
+					"create table child(id references parent deferrable initially deferred)")
+				if _, err := pool.Exec(script); !errors.Is(err, driver.ErrConstraint) {
+					c.Errorf("%s returns %v", script, err)
+				}
+				execAll(c, pool, cleanup, "insert into t values('later')")
+				expectValues(c, "later")
+			})
+		}
+	}
+}
+
+// As in SQLite, the program can complete the transaction of a script without an end after an SQL error.
 func TestSQLErrorKeepsTransactionOfScript(t *testing.T) {
 	withScriptPools(t, func(c *Cluster, pool, _ *sql.DB) {
-		_, err := pool.Exec("begin; insert into t values('a'); savepoint s; insert into t values(null); commit")
+		_, err := pool.Exec("begin; insert into t values('a'); savepoint s; insert into t values(null); release s")
 		if !errors.Is(err, driver.ErrNotNull) {
 			c.Errorf("the script returns %v", err)
 		}

@@ -82,3 +82,42 @@ func TestOutageLeavesNoTransaction(t *testing.T) {
 		}
 	}
 }
+
+// A failed text rolls back a transaction of which it contains both the beginning and the end, and keeps any other.
+func TestFailedTextWithItsOwnEnd(t *testing.T) {
+	const failing, later = "INSERT INTO t(n) VALUES (1); INSERT INTO t(n) VALUES (1);", "INSERT INTO t(n) VALUES (2)"
+	node := startNode(t)
+	pool, other := sql.OpenDB(plain{name: node.name("")}), sql.OpenDB(node.Connector())
+	defer pool.Close()
+	defer other.Close()
+	execute := func(text string) {
+		t.Helper()
+		_, err := pool.Exec(text)
+		harness.Must(t, err)
+	}
+	execute("PRAGMA foreign_keys=on; CREATE TABLE t(n UNIQUE, up REFERENCES t(n) DEFERRABLE INITIALLY DEFERRED)")
+	for _, test := range []struct{ before, text, after, want string }{
+		{"", "BEGIN;" + failing + "COMMIT", later, "2"},
+		{"", "BEGIN;" + failing + "COMMIT", "ROLLBACK;" + later, "2"},
+		{"", "BEGIN; COMMIT; BEGIN;" + failing + "END; BEGIN", later, "2"},
+		{"", "SAVEPOINT a; SAVEPOINT b;" + failing + "RELEASE b; RELEASE a", later, "2"},
+		{"", "BEGIN; INSERT INTO t VALUES (1, 9); COMMIT", later, "2"},
+		{"", "BEGIN; SELECT abs(-9223372036854775806 - value) FROM generate_series(1, 2); COMMIT", later, "2"},
+		{"", "BEGIN;" + failing, later + "; COMMIT", "1,2"},
+		{"", "BEGIN; COMMIT; BEGIN;" + failing, later + "; ROLLBACK", ""},
+		{"", "SAVEPOINT a; SAVEPOINT b;" + failing + "RELEASE b", later + "; RELEASE a", "1,2"},
+		{"BEGIN", failing + "COMMIT", later + "; COMMIT", "1,2"},
+	} {
+		execute("DELETE FROM t;" + test.before)
+		_, err := pool.Exec(test.text)
+		if failed, is := errors.AsType[*rsqld.Error](err); !is || failed.Class != rsqld.ClassSQL {
+			t.Fatalf("%+v: %v", test, err)
+		}
+		execute(test.after)
+		var got string
+		harness.Must(t, other.QueryRow("SELECT coalesce(group_concat(n), '') FROM t").Scan(&got))
+		if got != test.want {
+			t.Fatalf("%+v leaves the rows %q", test, got)
+		}
+	}
+}
