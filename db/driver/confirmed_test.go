@@ -201,22 +201,28 @@ func TestEarlierAnswerConfirmsNothing(t *testing.T) {
 	})
 }
 
-// A frozen follower delays one read. A read with a short deadline succeeds too. Then the other follower is asked.
+// A frozen follower confirms nothing, and delays one read. A read with a short deadline succeeds too. Then the other
+// follower is asked.
 func TestFrozenFollower(t *testing.T) {
 	for _, deadline := range []time.Duration{time.Hour, 15 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newConfirming(3)
 			c := f.confirmed(t, Config{})
 			frozen := f.nodes[f.asked()[0]-1]
-			f.set(func() { f.frozen[frozen.id], frozen.silent = true, true })
+			old := func(s *fakeSession, id uint64) {
+				s.send(columns(id, "old"), rowsFrame(id, []any{"old"}), done(id, new(sqlpb.Done)))
+			}
+			f.set(func() { f.frozen[frozen.id], frozen.silent, f.unconfirmed = true, true, old })
 			ctx, cancel := context.WithTimeout(t.Context(), deadline)
 			defer cancel()
 			begun := time.Now()
 			// Two attempts, 20 ms and a round trip for the follower, the Cancel, and the round.
 			const most = (2+21+1)*time.Millisecond + fakeRound
-			if _, err := all(ctx, c, Request{SQL: "select 1"}); err != nil || time.Since(begun) > most {
-				t.Errorf("%v after %v", err, time.Since(begun))
+			rows, err := all(ctx, c, Request{SQL: "select 1"})
+			if fmt.Sprint(rows) != "[[select 1]]" || err != nil || time.Since(begun) > most {
+				t.Errorf("%v and %v after %v", rows, err, time.Since(begun))
 			}
+			f.set(func() { f.unconfirmed = nil })
 			last, longest := readFor(t, c, time.Minute)
 			if last != time.Millisecond || longest > time.Millisecond+fakeRound {
 				t.Errorf("later reads take up to %v, and at last %v", longest, last)
@@ -374,6 +380,8 @@ func TestReaderFollowsNearLeader(t *testing.T) {
 		"level=session": {Config{Addresses: both, Level: LevelSession}, time.Millisecond, 2},
 		"named level":   {Config{Addresses: both, Level: LevelLinearizable}, time.Millisecond, 2},
 		"learner":       {Config{Addresses: both, Target: TargetLearner}, time.Millisecond, 4},
+		"learner first": {Config{Addresses: []string{"n4:1", "n1:1"}}, time.Millisecond, 4},
+		"learner last":  {Config{Addresses: append(both, "n4:1")}, time.Millisecond, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -389,4 +397,29 @@ func TestReaderFollowsNearLeader(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A pooled reader returns to a learner at its first address after a restart. Only a transaction takes it to the leader.
+func TestReaderReturnsToLearner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newConfirming(4)
+		learner := f.nodes[3]
+		learner.learner = true
+		c := f.open(t, Config{Addresses: []string{"n4:1", "n1:1"}})
+		expect := func(when string, want uint64) {
+			t.Helper()
+			if node := nodeAfterUse(t, c, 15*time.Second); node != want {
+				t.Fatalf("%s, the session is at node %d, want %d", when, node, want)
+			}
+		}
+		expect("after many reads", 4)
+		learner.kill()
+		expect("while the learner is down", 1)
+		f.set(func() { learner.down = false })
+		expect("after its restart", 4)
+		run(t, c, "begin")
+		run(t, c, "insert")
+		run(t, c, "commit")
+		expect("after a transaction", 1)
+	})
 }

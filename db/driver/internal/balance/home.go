@@ -1,6 +1,9 @@
 package balance
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Without Spread, sessions belong at the first seed that works: the user may have named it because it is near. They
 // return to it after a failure. Each further failure costs them a delay, so each one lengthens the time for which
@@ -64,6 +67,14 @@ func (t *Table) home() *place {
 		}
 	}
 	return nil
+}
+
+// UsesLearner reports whether the node of a session is a learner, or the seed to which it would return is one.
+func (t *Table) UsesLearner(node uint64) bool {
+	home := t.home()
+	return slices.ContainsFunc(t.members, func(m Member) bool {
+		return m.Learner && (m.ID == node || (home != nil && t.leadsTo(home, m.ID)))
+	})
 }
 
 // Return returns the seed to which an idle session returns, or "" if it stays. The session has reached its node at the
