@@ -85,3 +85,21 @@ func TestFilterDates(t *testing.T) {
 		b.filter(column, "")
 	}
 }
+
+// A second Enter on Add row inserts nothing. Only the button inserts the defaults.
+func TestEnterNeedsChange(t *testing.T) {
+	n := startNode(t)
+	n.sql("create table t(v)")
+	b := n.signIn("write")
+	b.browse("t")
+	b.do(chromedp.Focus("#add"), chromedp.KeyEvent(kb.Enter))
+	b.until(`document.activeElement.matches("#row textarea")`)
+	// Unlike a keyboard, chromedp would type the line break although the page has refused its key.
+	if !evaluate[bool](b, `document.activeElement
+		.dispatchEvent(new KeyboardEvent("keydown", {key: "Enter", bubbles: true})),
+		document.querySelector("#save").matches(":enabled")`) {
+		t.Fatal("Enter has submitted a form without changes")
+	}
+	b.submit("added")
+	b.expect("the rows", n.sql("select count(*) from t"), "1")
+}

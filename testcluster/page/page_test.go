@@ -133,6 +133,18 @@ func TestLessons(t *testing.T) {
 	checkMotion(b)
 }
 
+// The lesson on a split vote does not describe an election that has ended.
+func TestLessonFollowsElection(t *testing.T) {
+	b := startBrowser(t)
+	b.do(chromedp.Navigate(startDemo(t, "3")))
+	b.click("#lessons .choices button:nth-child(2)")
+	b.shows(".steps .now button", "Delay and kill")
+	b.click(".steps .now button")
+	b.shows(".steps .now button", "Remove the delays")
+	b.until(`document.querySelector("#summary").textContent.includes("leads") &&
+		document.querySelector(".steps .now").textContent.includes("has won")`)
+}
+
 // checkLayout proves that nothing is wider than its place, from a telephone to a wall display.
 func checkLayout(b *browser) {
 	b.Helper()

@@ -103,6 +103,10 @@ func TestButtonsKeepFocus(t *testing.T) {
 	b.enter("#text", 0, "with recursive n(i) as (select 1 union all select i + 1 from n) select max(i) from n")
 	press("#run")
 	b.shows("#results", "Running for")
+	b.do(chromedp.KeyEvent(kb.Enter))
+	b.until(`document.activeElement.matches("#actions:has(#stop:enabled)")`)
+	b.do(chromedp.KeyEvent(kb.Tab))
+	b.until(`document.activeElement.matches("#stop")`)
 	press("#stop")
 	b.until(`document.activeElement.matches("#run:enabled")`)
 }
@@ -123,6 +127,82 @@ func TestExplainScripts(t *testing.T) {
 		b.expect(sql, results, "SCAN t")
 		b.badge("")
 	}
+	for sql, isCreated := range map[string]bool{
+		`create table "New"(a); select * from main.new`:       true,
+		"alter table t add b; insert into t(b) values(1)":     true,
+		"create table misspelled(a); select * from mispelled": false,
+	} {
+		b.enter("#text", 0, sql)
+		b.click("#explain")
+		b.until(`!document.querySelector("#run").disabled`)
+		message := evaluate[string](b, `document.querySelector("#results .error").textContent`)
+		if strings.Contains(message, "Explain has not created it") != isCreated {
+			t.Errorf("%s: %s", sql, message)
+		}
+	}
+}
+
+// An export that the page refuses names its own cause, and leaves the transaction of the editor open.
+func TestRefusedExport(t *testing.T) {
+	n := startNode(t)
+	n.sql(`create table t(v); insert into t values(cast(x'4dfc6c6c6572' as text));
+		insert into t select value from generate_series(1, 20000)`)
+	b := n.signIn("write")
+	const refusal = "Nothing was exported: column v of row 1 has text that is not UTF-8: " +
+		"select it with CAST(… AS BLOB) in the SQL view."
+	b.browse("t")
+	b.click("#table [data-format=csv]")
+	b.shows("#table .export", refusal)
+	b.view("sql")
+	b.run("begin; select v from t")
+	b.click("#results [data-format=json]")
+	b.shows("#results .export", refusal)
+	b.answers("select count(*) from t", "20001")
+	b.badge(openBadge)
+}
+
+// With the keyboard, no focused link to a table and no button for sorting stays cut off in a narrow window.
+func TestFocusIsRevealed(t *testing.T) {
+	n := startNode(t)
+	const columns = "(first_column, second_column, third_column, fourth_column, fifth_column, last_column);"
+	for _, name := range []string{"first", "second", "third", "fourth", "fifth", "sixth"} {
+		n.sql("create table " + name + "_of_the_tables" + columns)
+	}
+	b := n.signIn("read")
+	b.look(420, 800, "light")
+	walk := func(row, item string) {
+		t.Helper()
+		b.do(chromedp.Focus(row + " " + item))
+		for range 5 {
+			b.do(chromedp.KeyEvent(kb.Tab))
+			if evaluate[bool](b, `document.querySelector(`+js(row+" "+item+":focus")+`).getBoundingClientRect().right >
+				document.querySelector(`+js(row)+`).getBoundingClientRect().right + 1`) {
+				t.Errorf("%s is cut off in %s", evaluate[string](b, "document.activeElement.textContent"), row)
+			}
+		}
+	}
+	b.view("sql")
+	b.answers("select * from first_of_the_tables", "")
+	walk("#tables", "a")
+	walk("#results .scroll", "button")
+	b.browse("fifth_of_the_tables")
+	walk("#data nav", "a")
+	walk("#grid", "button")
+}
+
+// On a laptop, the demo shows the newest events together with the whole picture in which they are replayed.
+func TestEventsBesidePicture(t *testing.T) {
+	b, _, _ := killLeader(t)
+	b.look(1280, 800, "light")
+	b.until(`document.querySelector("#problems li")`)
+	b.run("select value from generate_series(1, 100); select value from generate_series(1, 100)")
+	evaluate[bool](b, "scrollTo(0, 0), true")
+	for _, part := range []string{"#picture", "#events", "#run"} {
+		if evaluate[bool](b, `document.querySelector(`+js(part)+`).getBoundingClientRect().bottom > innerHeight`) {
+			t.Errorf("%s ends below the window", part)
+		}
+	}
+	b.inspect("events")
 }
 
 func TestNarrowWindows(t *testing.T) {

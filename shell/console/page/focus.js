@@ -27,6 +27,16 @@ export function regain(element) {
 }
 
 /**
+ * reveal scrolls a row of links or the head of a table to the element that the keyboard has focused. A browser does not
+ * if a part of the element is visible.
+ * @param {FocusEvent} event
+ */
+export function reveal({ target }) {
+  if (!(target instanceof Element) || !target.matches(":is(thead, nav) :focus-visible")) return;
+  target.scrollIntoView({ block: "nearest", inline: "nearest" });
+}
+
+/**
  * oneStop lets the arrow keys move between the buttons of a list, so that Tab needs to visit only one of them. The
  * caller gives all buttons but one the tabindex -1.
  * @param {HTMLElement} list

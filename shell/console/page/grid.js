@@ -89,8 +89,6 @@ export class Grid {
       const input = html("input", {
         type: "search", size: 1, placeholder: "filter", title: filterHelp, "aria-label": `Filter ${column.name}`, autocapitalize: "off", spellcheck: "false",
         value: this.#selection.filters.get(column), oninput: () => this.#filter(column, input.value.trim()),
-        // A browser does not scroll to a field of which a part is visible.
-        onfocus: () => input.scrollIntoView({ block: "nearest", inline: "nearest" }),
       });
       return html("td", {}, input);
     });
@@ -224,7 +222,8 @@ export class Grid {
       fill(this.#notice);
     } catch (error) {
       if (signal.aborted) return;
-      this.#leave();
+      this.#keys = []; // the place stays, so that Refresh returns to it
+      this.#more = false;
       refill(this.#body);
       fill(this.#notice, failure(/** @type {Error} */ (error)));
     }
@@ -255,7 +254,7 @@ export class Grid {
   #describe() {
     const shown = this.#keys.length, total = this.#total, { first, previous, next, last } = this.#buttons;
     if (this.#position?.place === this.#place) this.#offset = this.#position.offset;
-    if (total !== undefined && this.#place.backward && !this.#more) this.#offset = Math.max(1, total - shown);
+    if (shown && total !== undefined && this.#place.backward && !this.#more) this.#offset = Math.max(1, total - shown);
     const range = `${(this.#offset + 1).toLocaleString("en")}–${(this.#offset + shown).toLocaleString("en")}`;
     const none = this.#scroll.ariaBusy ? "Reading …" : this.#notice.querySelector(".error") ? "" : this.#selection.filters.size ? "No row matches the filters." : "There are no rows.";
     write(this.#range, !shown ? none : total === undefined ? `Rows ${range}` : `${range} of ${count(total, "row")}`);

@@ -53,7 +53,7 @@ function nearest(word, candidates) {
 }
 
 /** unquoted returns a name in lower case and without its quotes. @param {string} name */
-const unquoted = (name) => name.replace(/^["`[]|["`\]]$/g, "").toLowerCase();
+export const unquoted = (name) => name.replace(/^["`[]|["`\]]$/g, "").toLowerCase();
 
 /** nearestColumn returns the most similar column as TABLE.COLUMN. @param {string} name @param {string[][]} pairs of table and column */
 function nearestColumn(name, pairs) {

@@ -2,7 +2,7 @@
 
 import { request } from "./api.js";
 import { command, others, up } from "./demo.js";
-import { byId, html } from "./dom.js";
+import { byId, html, write } from "./dom.js";
 import { refill } from "./focus.js";
 import { localRead, refusedWrite } from "./minority.js";
 import { configuration, leader } from "./state.js";
@@ -46,7 +46,9 @@ const lessons = [
     { text: "If two nodes ask for votes at the same time, each votes for itself. Delay all messages, so that this happens, and kill the leader.", label: "Delay and kill", run: (s, m) => [...others(s, m.id).map((n) => ["slow", n, "250ms"]), ["kill", m.leader]], done: (s, m) => s.lost[m.id] },
     { text: "Watch the events: several nodes ask for votes before they hear of each other.", done: (s, m, events) => leader(s) || new Set(events.filter((e) => /asks whether|requests votes/.test(e.text)).map((e) => e.node)).size > 1 },
     {
-      text: "Each candidate now waits for a random time and tries again. Remove the delays, and one of them wins.",
+      text: (s) => leader(s)
+        ? "One of them has won, because each tries again after another random time. Remove the delays."
+        : "Each candidate now waits for a random time and tries again. Remove the delays, and one of them wins.",
       label: "Remove the delays", run: () => [["heal"]], required: true, done: (s) => leader(s),
     },
     restart,
@@ -87,6 +89,9 @@ const lessons = [
 
 let lesson = null; // {steps, at, shown, memory, since}; it has no memory during its preparation
 let states, runSQL;
+
+/** textOf returns the text of a step, which may depend on the state. */
+const textOf = ({ text }) => (typeof text === "function" ? text(states.current) : text);
 
 function begin(index) {
   lesson = { index, steps: [preparation(lessons[index].voters ?? 3)], at: 0, answer: "", shown: [] };
@@ -132,6 +137,7 @@ async function act(step) {
 export function advance() {
   if (byId("lessons").querySelector(".choices :disabled")) render(); // the first state has arrived
   const step = lesson?.steps[lesson.at];
+  if (step) write(byId("lessons").querySelector(".now span"), textOf(step));
   if (!step?.done || lesson.busy || !step.done(states.current, lesson.memory, states.events.filter((e) => e.at > lesson.since))) return;
   if (step.required && lesson.acted !== step) return;
   if (lesson.memory) lesson.at++;
@@ -145,7 +151,7 @@ function render() {
     type: "button", disabled: !states.current, "data-focus": i, "aria-pressed": String(lesson?.index === i),
     onclick: () => begin(i),
   }, `${i + 1} ${l.title}`));
-  const steps = lesson?.steps.slice(0, lesson.at + 1).map((step, i) => html("li", { class: i < lesson.at ? "done" : "now" }, html("span", {}, step.text),
+  const steps = lesson?.steps.slice(0, lesson.at + 1).map((step, i) => html("li", { class: i < lesson.at ? "done" : "now" }, html("span", {}, textOf(step)),
     i === lesson.at && step.label && lesson.acted !== step &&
       html("button", { type: "button", class: "primary", disabled: lesson.busy, onclick: () => act(step) }, step.label),
     lesson.shown[i]));

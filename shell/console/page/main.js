@@ -1,16 +1,18 @@
 // The page: it connects the stream of states with the parts that show them.
 
 import * as account from "./account.js";
-import { database, token, watch } from "./api.js";
+import { database, request, token, watch } from "./api.js";
 import * as databases from "./databases.js";
 import * as demo from "./demo.js";
 import * as details from "./details.js";
 import { byId, count, duration, fill, html, set, write } from "./dom.js";
 import * as events from "./events.js";
+import { refill, reveal } from "./focus.js";
 import { Refused } from "./http.js";
 import * as log from "./log.js";
 import * as picture from "./picture.js";
 import * as problems from "./problems.js";
+import { failure } from "./results.js";
 import * as sql from "./sql.js";
 import { States, configuration, groups, leader } from "./state.js";
 import * as switches from "./switches.js";
@@ -122,13 +124,30 @@ async function navigate() {
   for (const link of byId("views").children) set(link, { "aria-current": link.hash === `#${view}` && "page" });
   if (!token()) return;
   databases.refresh();
-  if (view === "activity") return (await import("./activity.js")).show(members);
+  if (view === "activity") return (await import("./activity.js").catch(() => unloaded(byId("lists"))))?.show(members);
   if (view !== "data") return sql.tables();
   const name = table === undefined ? undefined : new URLSearchParams(`name=${table}`).get("name"); // it also decodes a damaged address
-  (await import("./data.js")).show(name);
+  (await import("./data.js").catch(() => unloaded(byId("table"))))?.show(name);
 }
+
+/**
+ * unloaded stands in for a view whose modules have not arrived. A browser asks for them again only for a new page, and
+ * would replace this page by an error while the node is down.
+ * @param {HTMLElement} place @returns {undefined}
+ */
+function unloaded(place) {
+  const onclick = () => request("/v1/user").then(() => location.reload(), navigate);
+  const again = html("button", { type: "button", "data-focus": "again", onclick }, "Refresh");
+  const message = "The node did not answer when this view was opened. Once it does, Refresh loads the page again.";
+  refill(place, place.id === "table" && html("div", { class: "tools" }, again), failure({ message }));
+  if (place.id === "lists") byId("ask").onclick = onclick;
+}
+
 addEventListener("hashchange", navigate);
 addEventListener("newdatabase", navigate);
+// All other users have a stream of states, which ends with their token.
+addEventListener("revoked", (event) => databases.isBound() && account.ask(/** @type {ErrorEvent} */ (event).message));
+addEventListener("focusin", reveal);
 byId("level").addEventListener("change", () => document.body.dataset.view === "data" && navigate());
 
 async function begin() {

@@ -43,7 +43,7 @@ export function table(result, again) {
   draw();
   const amount = result.cut ? `More than ${count(rows.length, "row")}` : `${count(rows.length, "row")} in ${duration((result.ended - result.began) * 1000)}`;
   return html("div", { class: "result" },
-    html("div", { class: "scroll", tabindex: 0, role: "region", "aria-label": "Rows" }, html("table", {}, html("thead", {}, html("tr", {}, headers)), body)),
+    html("div", { class: "scroll", tabindex: 0, role: "group", "aria-label": "Rows" }, html("table", {}, html("thead", {}, html("tr", {}, headers)), body)),
     html("p", { class: "foot" },
       amount + (rows.length > shownRows ? `. The first ${shownRows} are shown; sorting and export use all.` : ""),
       html("label", { class: "whole" }, whole, " whole values"), exporter("result", source)), notice);

@@ -80,7 +80,7 @@ class Form {
       const { target } = event;
       if (event.shiftKey || !(target instanceof HTMLTextAreaElement) || target.value.includes("\n")) return;
       event.preventDefault();
-      if (!this.#deleting && !event.repeat) submit(event); // the key that has opened the form may still be down
+      if (!this.#deleting && this.edited) submit(event); // the key that has opened the form may be pressed twice
     };
     this.dialog = html("dialog", { id: "row", "aria-labelledby": "row-title", oncancel: (/** @type {Event} */ event) => this.guard(event) },
       html("form", { onsubmit: submit, onkeydown },

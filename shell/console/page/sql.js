@@ -4,12 +4,13 @@ import { database, request } from "./api.js";
 import { isBound } from "./databases.js";
 import { byId, count, duration, fill, html, set, tableLink, write } from "./dom.js";
 import { regain } from "./focus.js";
+import { unquoted } from "./hints.js";
 import * as history from "./history.js";
 import { keep, kept } from "./kept.js";
 import { view } from "./path.js";
 import { failure, plan, table } from "./results.js";
 import { columnNames } from "./schema.js";
-import { isQuery, split } from "./split.js";
+import { isQuery, split, tokens } from "./split.js";
 import { Failed, took } from "./statement.js";
 import { isReadOnly, level } from "./switches.js";
 import { save, session } from "./tab.js";
@@ -61,6 +62,7 @@ export async function run(sql = chosen(), explain = false) {
       const readOnly = reads || explain || isReadOnly();
       const limit = reads ? maxRows : Infinity;
       const result = await session().execute(text, { level: level(), readOnly, signal: running.signal, limit });
+      if (explain && result.error) result.error = uncreated(result.error, statements.slice(0, begun - 1));
       results.append(one(result, text, explain));
       if (result.wrote) wrote = result;
       if ((failed = result.error)) break;
@@ -77,6 +79,18 @@ export async function run(sql = chosen(), explain = false) {
   running = null;
   busy(false);
   return !failed;
+}
+
+/**
+ * uncreated returns the error of Explain, with its cause if an earlier statement would create what is missing.
+ * @param {import("./session.js").Failure} error @param {{sql: string}[]} earlier
+ */
+function uncreated(error, earlier) {
+  const name = error.message.match(/(?:^no such \w+: |has no column named )(?:.*\.)?(.+)$/)?.[1].toLowerCase();
+  const creates = ({ sql }) => /^(create|alter)\b/i.test(sql) && tokens(sql).map(unquoted).includes(name);
+  if (!earlier.some(creates)) return error;
+  const cause = "Explain has not created it, because it executes nothing. Run the statement that creates it first.";
+  return { message: `${error.message}. ${cause}`, offset: error.offset };
 }
 
 /** skipped tells what an error has left undone. @param {number} n the number of statements after it */
@@ -164,8 +178,11 @@ function busy(on) {
   byId("stop").disabled = !on;
   byId("database").disabled = on || !byId("open").hidden; // statements and transactions stay in their database
   set(results, { "aria-busy": on });
+  // On Stop, a second Enter would interrupt the statement. From the row of the buttons, Tab leads there.
+  if (on && focused === pressed) byId("actions").focus({ preventScroll: true });
   if (on || !pressed) return;
-  regain(pressed);
+  if (focused.id === "actions") pressed.focus({ preventScroll: true });
+  else regain(pressed);
   pressed = null;
 }
 

@@ -31,9 +31,15 @@ export class Failed extends Error {
   }
 }
 
-/** openSession returns a session that tells the page if its database is gone. @param {string} name of the database @param {Saved} [saved] */
-export const openSession = (name, saved) =>
-  new Session({ token, database: name, dropped: ({ code }) => dispatchEvent(new Event(code === "DATABASE_REPLACED" ? "newdatabase" : "nodatabase")) }, saved);
+/**
+ * openSession returns a session that tells the page if its database or its token is gone.
+ * @param {string} name of the database @param {Saved} [saved]
+ */
+export const openSession = (name, saved) => new Session({
+  token, database: name,
+  dropped: ({ code }) => dispatchEvent(new Event(code === "DATABASE_REPLACED" ? "newdatabase" : "nodatabase")),
+  revoked: ({ message }) => dispatchEvent(new ErrorEvent("revoked", { message })),
+}, saved);
 
 /**
  * query executes a statement in a session of its own, and throws its error. Unless the options say otherwise, the statement may
