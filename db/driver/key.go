@@ -30,7 +30,7 @@ func (c *Conn) needsKey(r Request) bool {
 
 // keyRefusal returns the error of a request that its key would not protect. way says what the caller can do.
 func keyRefusal(way string) error {
-	return protocolError("an idempotency key protects only a write that is one request, so nothing was executed: %s", way)
+	return protocolError("the idempotency key would not protect this write, so nothing was executed: %s", way)
 }
 
 // executeKeyed sends a request with its named arguments in the order of their names. The cluster recognizes a retry by

@@ -73,7 +73,10 @@ async function collect(format, source, signal, progress) {
   let rest = "", rows = 0;
   const columns = await source((row, columns) => {
     const lossy = row.findIndex((v) => "lossy" in v);
-    if (lossy >= 0) throw new Error(`column ${columns[lossy]} of row ${rows + 1} has text that is not UTF-8: select it with CAST(… AS BLOB) in the SQL view`);
+    if (lossy >= 0) {
+      throw new Error(`column ${columns[lossy]} of row ${rows + 1} has text that is not UTF-8: ` +
+        "select it with CAST(… AS BLOB) in the SQL view");
+    }
     rest += format.row(row, (keys ??= distinct(columns)), rows++ === 0);
     if (rest.length < partLength) return;
     parts.push(new Blob([rest]));
