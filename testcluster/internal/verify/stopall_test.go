@@ -18,10 +18,17 @@ const servedVersion = 11
 
 func needsStop(r release.Release) bool { return !r.StoresOnly && r.Execution < servedVersion }
 
-// skippedBlob has an index whose condition skips a blob up to execution version 11, and matches it afterwards.
-const skippedBlob = `CREATE TABLE doc(id INTEGER PRIMARY KEY, tags);
+// writeSkippedBlob stores a blob that the condition of an index skips up to execution version 11, and matches later.
+func (n *node) writeSkippedBlob(t *testing.T, execution int) {
+	t.Helper()
+	script := `CREATE TABLE doc(id INTEGER PRIMARY KEY, tags);
 CREATE INDEX stale ON doc(id) WHERE tags NOT LIKE '%keep%';
 INSERT INTO doc(tags) VALUES (CAST('keep' AS BLOB))`
+	if execution == 11 { // its sessions match blobs by default, and then refuse this row
+		script = "PRAGMA like_blobs=off;" + script
+	}
+	n.Run(t, "sql", "-c", script)
+}
 
 // TestStopAll kills all nodes of an old release under writes, and starts only the voters with the checkout. They must
 // accept writes without the learner, and not under the old rules. The learner is refused until it has the new program.
@@ -34,7 +41,7 @@ func TestStopAll(t *testing.T) {
 		voters := startCluster(t, first)
 		learner := first.sibling(t, "learner").join(t, first, filepath.Join(first.Data, "join-token"), "--learner")
 		old.use(t, "schema", dsn(voters...))
-		first.Run(t, "sql", "-c", skippedBlob)
+		first.writeSkippedBlob(t, old.Execution)
 		writer := startLoad(t, old, dsn(voters...))
 		writer.awaitWrites(t, 50)
 		for _, n := range append(voters, learner) {
