@@ -66,7 +66,18 @@ function addressOf(name) {
   return addressOfFile(name.startsWith("file:") ? fileURLToPath(new URL(name, pathToFileURL("./"))) : name);
 }
 
+/**
+ * checkOptions refuses a URL in place of the options of an adapter, which would then use RSQLD_URL.
+ * @param {unknown} options
+ */
+function checkOptions(options) {
+  if (Object(options) !== options || options instanceof URL) {
+    throw failure("SQLITE_MISUSE", "the options are no plain object: pass the address as { url }");
+  }
+}
+
 exports.DEFAULT_NAME = DEFAULT_NAME;
 exports.addressOf = addressOf;
+exports.checkOptions = checkOptions;
 exports.isAddress = isAddress;
 exports.uriKey = uriKey;

@@ -13,15 +13,17 @@ const IDLE_PLACE = 1000, IDLE_CALLER = 5000;
 
 /**
  * untilIdle resolves to false when the work of a session ends, and to true if it is idle for some time before that.
+ * Shorter pauses count a third, or a timer that uses a waiting transaction would keep it busy for ever.
  * @param {Session} session @param {number} limit @returns {Promise<boolean>}
  */
 function untilIdle(session, limit) {
+  const before = session.idle.total;
   return new Promise((resolve) => {
     let timer = setTimeout(check, limit);
     function check() {
-      const idle = Math.max(0, performance.now() - session.idleSince);
-      if (idle >= limit) resolve(true);
-      else timer = setTimeout(check, limit - idle);
+      const { last, total } = session.idle, remaining = Math.min(limit - last, 3 * limit - (total - before));
+      if (remaining <= 0) resolve(true);
+      else timer = setTimeout(check, remaining);
     }
     session.finished.then(() => {
       clearTimeout(timer);
@@ -54,6 +56,8 @@ class Admission {
   #writers = new Pool();
   /** The transactions from whose code the running code descends. @type {AsyncLocalStorage<Caller>} */
   #callers = new AsyncLocalStorage();
+  /** The end of the writes that have waited for their callers. @type {Promise<unknown>} */
+  #backlog = Promise.resolve();
 
   /** noteTransaction marks the code that follows as a part of the session's transaction. @param {Session} session */
   noteTransaction(session) {
@@ -70,14 +74,20 @@ class Admission {
    */
   async admit(session, isRead) {
     if (isRead) return this.#readers.enter(session);
+    let hasWaited = false;
     for (let caller = this.#callers.getStore(); caller; caller = caller.outer) {
       if (caller.session === session || !caller.session.inTransaction) continue;
+      hasWaited = true;
       if (await untilIdle(caller.session, IDLE_CALLER)) {
-        throw unsupported("a transaction that waits for a write beside it", "write through the manager of the " +
-          "transaction, as with manager.withRepository() or event.manager, or begin the write after the " +
-          "transaction; this write was not executed");
+        throw unsupported("a write or a second transaction beside the idle transaction of its caller", "write " +
+          "through the manager of that transaction, as with manager.withRepository() or event.manager, or keep " +
+          "slow work out of the transaction; this statement was not executed");
       }
     }
+    // The writes that have waited keep their order, and precede all later ones. Otherwise an old value could win.
+    const earlier = this.#backlog;
+    if (hasWaited) this.#backlog = earlier.then(() => untilIdle(session, IDLE_PLACE));
+    await earlier;
     return this.#writers.enter(session);
   }
 }

@@ -30,7 +30,9 @@ export const clients = {
   typeormURL: async (url, text) => (await dataSource({ url }).initialize()).query(text),
   typeormDatabase: async (database, text) =>
     (await dataSource({ url: process.env.RSQLD_URL, database }).initialize()).query(text),
-  typeormSetOptions: async (database, text) => (await dataSource().setOptions({ database }).initialize()).query(text),
+  typeormSetOptions: async (database, text) =>
+    (await dataSource({ url: process.env.RSQLD_URL }).setOptions({ database }).initialize()).query(text),
+  typeormCopy: async (url, text) => (await dataSource({ ...dataSource({ url }).options }).initialize()).query(text),
   typeormSetLater: async (database, text) => (await dataSource().initialize()).setOptions({ database }).query(text),
 };
 

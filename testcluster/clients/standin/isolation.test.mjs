@@ -9,6 +9,7 @@ import { promisify } from "node:util";
 import { Worker } from "node:worker_threads";
 import { Database } from "@rsqld/sqlite3";
 import { dialect } from "@rsqld/sqlite3/kysely";
+import { dataSource } from "@rsqld/sqlite3/typeorm";
 import { clients, useAll } from "./clients.mjs";
 import { call, column, start } from "./helpers.mjs";
 
@@ -55,19 +56,28 @@ for (const { what, name, dir = app, use = useAll, refusal } of [
 
 test("the advice for a test leads to a demo, and that for real data to the real database", async () => {
   process.chdir(scratch);
-  const [, entry, command] = /(RSQLD_FILES=.*)\. Run a test as: rsqld (.*) PROGRAM$/.exec((await useAll("a.db")).knex);
+  const messages = await useAll("a.db"), advice = /(RSQLD_FILES=.*)\. Run a test as: rsqld (.*) PROGRAM$/m;
   const shell = async (line) =>
     JSON.parse((await run("sh", ["-c", `${line} "$1" "$2" a.db`, "sh", process.execPath, script])).stdout);
-  assert.match((await shell(`"$RSQLD" ${command}`)).knex, /no such table: t/);
-  assert.deepEqual(await reached(), []);
-  assert.equal((await shell(entry)).knex, "");
-  assert.ok((await reached()).includes("knex"));
+  for (const client of ["knex", "go"]) {
+    const [, entry, command] = advice.exec(messages[client]);
+    assert.match((await shell(`"$RSQLD" ${command}`))[client], /no such table: t/);
+    assert.deepEqual(await reached(), []);
+    assert.equal((await shell(entry.replace("rsqld://TOKEN@HOST/DATABASE", dsn)))[client], "");
+    assert.ok((await reached()).includes(client));
+  }
 });
 
 test("an ambiguous name is refused, and no name leaves a trace", async (t) => {
   process.chdir(scratch);
   t.after(() => { process.env.RSQLD_FILES = production; });
   assert.throws(() => dialect({ url, database: {} }), /the option database/);
+  assert.throws(() => dialect({ filename: ":memory:" }), /the option filename/);
+  assert.throws(() => dataSource({ type: "sqljs" }), /the type sqljs/);
+  await assert.rejects(dataSource().setOptions({ type: "sqljs" }).initialize(), /the type sqljs/);
+  for (const adapter of [dialect, dataSource]) {
+    for (const address of [url, new URL(url)]) assert.throws(() => adapter(address), /pass the address as \{ url \}$/);
+  }
   process.env.RSQLD_FILES += `;${join(root, "current/shop.db")}=${url}`;
   await assert.rejects(clients.sqlite3(join(app, "shop.db"), "SELECT 1"), /several entries/);
   await assert.rejects(clients.sqlite3(token, "SELECT 1"), /TOKEN has no database/);

@@ -38,6 +38,10 @@ describe("an awaited write beside a transaction fails, and is not sent", { concu
       db.migrations.push({ name: "Seed1700000000000", up: () => db.query(insert(1)) });
       return db.runMigrations();
     },
+    "while a timer uses the transaction": (db) => db.transaction((tx) => {
+      const timer = setInterval(() => tx.query("SELECT 1"), 700);
+      return db.query(insert(1)).finally(() => clearInterval(timer));
+    }),
     "after the transaction was lost": (db) => db.transaction(async (tx) => {
       cluster.cut = /VALUES \(77\)/;
       await assert.rejects(tx.query(insert(77)), /lost/);
@@ -63,6 +67,19 @@ test("an unawaited write, and that of another request, outlast a rollback", asyn
   }), /declined/);
   await Promise.all(later);
   assert.deepEqual(await rows(), [2, 3]);
+});
+
+test("the writes that have waited keep their order, and precede later ones", async () => {
+  const { db } = await open(), append = (n) => db.query("UPDATE trace SET text = text || ?", [n]);
+  await db.query("CREATE TABLE trace AS SELECT '' AS text");
+  for (let round = 0; round < 20; round++) {
+    const unawaited = await db.transaction(async (tx) => {
+      await tx.query("UPDATE trace SET text = ''");
+      return [..."abcde"].map(append);
+    });
+    await Promise.all([...unawaited, append("f")]);
+    assert.deepEqual(await db.query("SELECT text FROM trace"), [{ text: "abcdef" }]);
+  }
 });
 
 test("a write does not wait for a transaction that has not begun, has ended, or is not its caller's", async () => {

@@ -95,6 +95,7 @@ func TestDemoProgramEnds(t *testing.T) {
 		{"1 -- ./no-such-program", "no such file", 127},
 		{"1 --", "no program follows --", 2},
 		{"1 npm test", "put -- before a program", 2},
+		{"doc.go doc.go -- true", "a demo has one file", 2},
 		{"pytest", "a program follows --", 2},
 	} {
 		out, code := Run(t, "", append([]string{"demo"}, strings.Fields(test.args)...)...)
@@ -107,7 +108,7 @@ func TestDemoProgramEnds(t *testing.T) {
 // The program gets each signal, and can still use its database while it shuts down.
 func TestDemoForwardsSignals(t *testing.T) {
 	t.Parallel()
-	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGQUIT} {
+	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGQUIT, syscall.SIGUSR2} {
 		trap := fmt.Sprintf(`trap '"$0" sql -c "create table t(x)" && exit 5' %d`, signal)
 		command := demoOf(t, trap+"; echo ready; while :; do sleep 0.01; done", "1")
 		command.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // without the terminal of the test

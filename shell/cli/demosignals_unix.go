@@ -8,6 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// programSignals mean nothing to a demo, which only passes them on.
+var programSignals = []os.Signal{unix.SIGQUIT, unix.SIGUSR1, unix.SIGUSR2}
+
 // isInForeground reports whether the keys of a terminal, such as Ctrl-C, signal this process and its children.
 func isInForeground() bool {
 	terminal, err := os.Open("/dev/tty")
