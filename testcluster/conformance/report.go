@@ -91,6 +91,7 @@ var explanations = []explanation{
 	{class: "attach", refusal: "attach is not supported", reason: "a statement uses one database"},
 	{class: "attach", refusal: "detach is not supported", reason: "a statement uses one database"},
 	{class: "temp", refusal: "a temporary object at the end of a request", reason: "a temporary object exists until the end of the transaction"},
+	{class: "temp", refusal: "that still hides the real", reason: "a temporary object exists until the end of the transaction"},
 	{class: "temp", after: pattern(`(?s)\b(temp|temporary)\b.*\b(commit|release|rollback)\b`), reason: "a temporary object exists until the end of the transaction"},
 	{class: "temp", refusal: "no such view", after: pattern(`\bcreate\s+(temp|temporary)\s+view\b`), reason: "a temporary object exists until the end of the transaction"},
 	{class: "temp", after: pattern(`\banalyze temp\b`), reason: "the statistics of temporary tables are temporary too"},

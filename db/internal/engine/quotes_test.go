@@ -1,11 +1,16 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/rsqld/rsqld/db/internal/command"
 	"github.com/rsqld/rsqld/db/internal/engine/model"
+	"github.com/rsqld/rsqld/db/internal/engine/policy"
+	"github.com/rsqld/rsqld/db/internal/engine/rehearsal"
 )
 
 // quotedSchema has strings in double quotes in each kind of definition, as old files do.
@@ -115,6 +120,134 @@ func TestQuotedStringsOfSession(t *testing.T) {
 			if writes != want || reads != want || (shown == "1") != want {
 				t.Errorf("setting %s, pragma %q: writes %t, reads %t, shows %s", setting, pragma, writes, reads, shown)
 			}
+		}
+	}
+}
+
+// refusalsOf returns the errors of a text in a trial, a rehearsal of the leader and a transaction. None has an effect.
+func (l *log) refusalsOf(e *Engine, text string) (answers []error) {
+	l.t.Helper()
+	tried, err := l.try(l.t.Context(), e, text)
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	r := l.rehearse(e, text)
+	outcome := r.Outcome()
+	if outcome.Err != nil {
+		l.t.Fatal(outcome.Err)
+	}
+	r.Discard()
+	<-r.Ended()
+	l.withdraw()
+	x := l.begin(e)
+	defer x.Kill(model.ErrTransactionOver)
+	_, inTransaction := x.try(text)
+	return []error{tried.Result.Err, outcome.Result.Err, inTransaction}
+}
+
+// The leader refuses a definition in which SQLite would take "gone" for a string, and accepts it with a column that
+// exists. An entry with such a definition, as an earlier release proposes it, is still executed.
+func TestMisspelledDefinitions(t *testing.T) {
+	t.Parallel()
+	e, l := withQuotedSchema(t, model.NewestVersion)
+	for _, sql := range []string{
+		`create table x(body, check ("gone" > 0))`,
+		`create table if not exists "x"("body" check (length("gone") > 0), b default "plain")`,
+		`create table x(body, b as (lower("gone")) stored)`,
+		`create unique index x on note("gone")`,
+		`create index x on note(lower("gone"))`,
+		`create index if not exists x on note(id) where "gone" is null`,
+		`create view x as select id from note where "gone" is not null`,
+		`create view x(a) as with n as (select "gone" from books) select * from n -- ` + "`",
+		`create trigger x after insert on log begin delete from note where "gone" is not null; end`,
+		`create trigger if not exists log after insert on log begin select 1; update note set kind = "gone"; end`,
+		`create trigger x after update of "what" on "log" for each row when (select "gone" from note) begin select 1; end`,
+		`create trigger x after update on log when new."what" <> "OLD".what begin
+			select case when new.what then raise(abort, "no " || lower(new.what)) else "gone" end from note; end`,
+		`create temp trigger x after delete on log begin insert into log select "gone" from note; end; drop trigger x`,
+		`create table y(body); create view x as select "gone" from y`,
+		`alter table note add x check (x is not "gone")`,
+		`alter table main."note" add column "x" default (1) check ("note"."x" = 1) check ("gone" is not null)`,
+		`alter table note add x generated always as (lower("gone"))`,
+		`alter table note add constraint x check ("gone" is not null)`,
+		`alter table note add check ("gone" is not null)`,
+	} {
+		for _, err := range l.refusalsOf(e, sql) {
+			if !strings.Contains(fmt.Sprint(err), `no such column: "gone" - should this be a string`) {
+				t.Errorf("%s: %v", sql, err)
+			}
+		}
+		right := strings.ReplaceAll(sql, `"gone"`, `"body"`)
+		if err := errors.Join(l.refusalsOf(e, right)...); err != nil {
+			t.Errorf("%s: %v", right, err)
+		}
+		if !policy.NeedsLeaderChecks(sql) {
+			t.Errorf("%s gets no trial", sql)
+		}
+	}
+	l.must(e, `create view x as select "gone" from note`)
+}
+
+// A follower rehearses what its leader has permitted.
+func TestFollowerDecidesNothing(t *testing.T) {
+	t.Parallel()
+	e, l := withQuotedSchema(t, model.NewestVersion)
+	l.rehearseOn(e)
+	c, err := command.Decode(l.statement(`create temp table note(a); create view x as select "gone"`).Data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := e.Rehearsals().Start(c, rehearsal.Options{IsFollower: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if outcome := r.Outcome(); !outcome.HasChanges {
+		t.Errorf("the outcome is %+v", outcome.Result)
+	}
+	l.apply(e)
+}
+
+// Old definitions, and strings that are meant as such, need no setting.
+func TestDefinitionsWithIntendedStrings(t *testing.T) {
+	t.Parallel()
+	e, l := withQuotedSchema(t, model.NewestVersion)
+	for _, sql := range []string{
+		`create table if not exists note(body check (body <> "secret"))`,
+		`create index if not exists shown on note(body) where kind <> "hidden"`,
+		`create view if not exists BOOKS as select "book"`,
+		`create trigger if not exists added after insert on note begin insert into log values ("added"); end`,
+		`create trigger x before delete on note begin select raise(abort, "notes stay"); end`,
+		"create view `x` as select * from `note` where kind = \"plain\"",
+		`create table x(a default "plain" check ("a" <> ''))`,
+		`create view x as select "label" from "books"`,
+		`create view x as select "a" from (select new.body as a, "old"."id" from note new, note old) where "id"`,
+		`create view x as select "a" from later; create table later(a)`,
+		`create virtual table x using fts5(a, tokenize="porter")`,
+		`pragma quoted_strings=on; create view x as select "book"`,
+	} {
+		if err := errors.Join(l.refusalsOf(e, sql)...); err != nil {
+			t.Errorf("%s: %v", sql, err)
+		}
+	}
+}
+
+// A dump turns foreign keys off. A database whose default is off is checked like others.
+func TestDefinitionsOfDumps(t *testing.T) {
+	t.Parallel()
+	const view = `create view x as select "book"`
+	for _, keys := range []string{"on", "off"} {
+		e, l := openEngine(t, Config{}), newLog(t)
+		l.bootstrap(map[string]string{"sql.foreign_keys": keys})
+		l.apply(e)
+		if answers := l.refusalsOf(e, view); slices.Contains(answers, nil) {
+			t.Errorf("with foreign keys %s by default: %v", keys, answers)
+		}
+		if err := errors.Join(l.refusalsOf(e, "pragma foreign_keys=off; "+view)[:2]...); err != nil {
+			t.Errorf("a dump as one request: %v", err)
+		}
+		l.session = l.must(e, "pragma foreign_keys=off").Session
+		if err := errors.Join(l.refusalsOf(e, view)[1:]...); err != nil {
+			t.Errorf("a dump in several requests: %v", err)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func TestTemporaryInTransaction(t *testing.T) {
 	if got := x.must(query); got != "120,230|2|1,2" {
 		t.Errorf("the transaction sees %s", got)
 	}
-	x.must("insert into main.t select id from copy")
+	x.must("insert into main.t select id from copy; drop view v; drop trigger r; drop table temp.t")
 	x.finish()
 	if r := l.one(e); r.Err != nil {
 		t.Fatal(r.Err)
@@ -57,10 +57,19 @@ func TestTemporaryObjectsEnd(t *testing.T) {
 	}
 	used := e.config.Memory.Writer.Used()
 	for name, run := range map[string]func(){
-		"an entry":                    func() { l.must(e, temporaryObjects+large) },
-		"an entry that fails":         func() { l.run(e, temporaryObjects+large+"; insert into absent values(1)") },
-		"an entry that rolls back":    func() { l.run(e, temporaryObjects+large+"; insert or rollback into main.t values(1)") },
-		"a commit":                    inTransaction(func(x *interactive) { x.finish(); l.apply(e) }),
+		"an entry":                 func() { l.must(e, temporaryObjects+large) },
+		"an entry that fails":      func() { l.run(e, temporaryObjects+large+"; insert into absent values(1)") },
+		"an entry that rolls back": func() { l.run(e, temporaryObjects+large+"; insert or rollback into main.t values(1)") },
+		"a commit": inTransaction(func(x *interactive) {
+			x.must("create temp table other as select * from t; drop table temp.t")
+			x.finish()
+			l.apply(e)
+		}),
+		"a refused commit": inTransaction(func(x *interactive) {
+			if _, err := x.Finish(t.Context()); err == nil {
+				t.Error("the temporary table hides a real one, and the transaction ends")
+			}
+		}),
 		"a rollback":                  inTransaction(func(x *interactive) { x.Kill(errors.New("rolled back")) }),
 		"a statement that rolls back": inTransaction(func(x *interactive) { x.try("insert or rollback into main.t values(1)") }),
 		"another entry":               inTransaction(func(*interactive) { l.must(e, "select 1") }),

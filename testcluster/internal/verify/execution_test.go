@@ -86,6 +86,7 @@ SELECT rowid, * FROM altered ORDER BY rowid;`
 func (n *node) writeVersion4(t *testing.T) {
 	t.Helper()
 	n.Run(t, "sql", "-c", `
+PRAGMA foreign_keys=off; -- as in a dump, whose definitions may have strings in double quotes
 DROP TABLE IF EXISTS altered;
 CREATE TABLE altered(a, "false");
 INSERT INTO altered(a) VALUES (5);

@@ -74,5 +74,5 @@ func (p *Preparer) CheckIndexedSubtypes(stmt *sqlite.Stmt) error {
 // hasTurnedOffKeys reports whether foreign keys are off because the session has asked for that, and not by its default.
 func (p *Preparer) hasTurnedOffKeys() bool {
 	hasAsked := p.Conn.Switches()&(sqlite.SuspendedKeys|sqlite.DeclinedKeys) != 0
-	return !p.Conn.ForeignKeys() && (hasAsked || !model.DeclinedKeys.In(p.Analysis.version))
+	return !p.Conn.ForeignKeys() && (hasAsked || !model.DeclinedKeys.In(p.Settings().Version))
 }

@@ -78,6 +78,7 @@ type Options struct {
 	// UsesReserve lets the write use the reserve of the disk, because it may free space.
 	UsesReserve bool
 	// IsFollower keeps a wrong index from counting as damage. All nodes may have it, and would be unready together.
+	// A follower also omits the checks by which the leader decides whether there is an entry.
 	IsFollower bool
 }
 

@@ -15,11 +15,13 @@ import (
 func (w *Writer) SetPace(pace func() bool) { w.pace = pace }
 
 // Rehearse executes a long write before its entry exists, and leaves the SQLite transaction open. age is that of the
-// cluster. pace is that of SetPace.
+// cluster. isLeader reports that the command gets no entry if it fails here. pace is that of SetPace.
 //
 // If HasRehearsed is true afterwards, the next batch must begin with the entry of the command. In every other case the
 // caller must close the writer.
-func (w *Writer) Rehearse(c *commandpb.Command, age int64, pace func() bool) (*model.Result, error) {
+func (w *Writer) Rehearse(c *commandpb.Command, age int64, isLeader bool, pace func() bool) (*model.Result, error) {
+	w.isDeciding = isLeader
+	defer func() { w.isDeciding = false }()
 	w.SetPace(pace)
 	defer w.SetPace(nil)
 	if err := w.Begin(); err != nil {

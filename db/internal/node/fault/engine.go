@@ -20,6 +20,9 @@ import (
 // sent only once may be sent again in a new session.
 var sessionRefusals = []error{system.ErrSessionExpired, system.ErrSessionAhead, system.ErrSessionOrder, system.ErrNumberUsed}
 
+// wholeRebuild replaces model.RebuildSteps in an answer. DROP TABLE also drops the indexes and triggers of the table.
+const wholeRebuild = "drop the old one, rename the new one, and create its indexes and triggers again"
+
 // FromEngine converts an error of the engine. These errors are deterministic: errors of SQLite with code and position,
 // policy errors, and limits that an entry exceeded.
 func FromEngine(err error) *Error {
@@ -50,6 +53,9 @@ func FromEngine(err error) *Error {
 		e.Message = fromSQLite.Message
 		if fromSQLite.Code == CodeFull { // a table is full
 			e.Message = FullText + e.Message
+		}
+		if fromSQLite.Extended == model.CodeForeignKey {
+			e.Message = strings.Replace(e.Message, model.RebuildSteps, wholeRebuild, 1)
 		}
 	case errors.As(err, &policy):
 		e.Class, e.Code, e.Extended = sqlpb.Class_CLASS_DENIED, codeAuth, codeAuth
