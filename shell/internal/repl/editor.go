@@ -21,6 +21,8 @@ type Terminal struct {
 	restore  func() // result of saveWithoutPaste
 	columns  int    // the width of the terminal when liner last measured it
 
+	forgetInterrupts func() // of the shell that reads the lines
+
 	held   string // pasted text before the line of the editor
 	indent string // begins the line of the editor, and stands for the tabs at the end of held
 	pasted *block // has ended the prompt; nil if the user has
@@ -31,6 +33,7 @@ type Terminal struct {
 func NewTerminal(history *History, complete func(line string, pos int) (head string, completions []string, tail string)) (*Terminal, error) {
 	t := &Terminal{history: history, folds: folds{}, plain: !liner.TerminalSupported(), restore: saveWithoutPaste()}
 	t.keyboard = &keyboard{terminal: os.Stdin}
+	t.forgetInterrupts = func() {}
 	if t.plain {
 		t.liner = liner.NewLiner()
 		return t, nil
@@ -104,9 +107,25 @@ func (t *Terminal) Prompt(prompt string) (string, error) {
 	if t.plain {
 		return withoutCutLine(t.readPlain(prompt))
 	}
+	line, err := t.readEdited(prompt)
+	// From here on, Ctrl-C is a signal again. One that has arrived as a key behind Enter would wait until the line has run.
+	if err == nil && t.keyboard.takeAbort() {
+		fmt.Println("^C")
+		return line, ErrAborted
+	}
+	return line, err
+}
+
+// readEdited is Prompt for a terminal that can edit a line.
+func (t *Terminal) readEdited(prompt string) (string, error) {
 	defer saveWithoutPaste()()
-	if !t.isNarrow(prompt) { // without the line editor, nothing would act on these keys
+	isNarrow := t.isNarrow(prompt)
+	if !isNarrow { // without the line editor, nothing would act on these keys
 		disableSignalKeys()
+	}
+	// An interrupt from before the line was typed must not keep it from running. One that has followed it must.
+	if isNarrow || !t.keyboard.hasInput() {
+		defer t.forgetInterrupts()
 	}
 	fmt.Print(pasteModeOn)
 	t.held, t.indent = "", ""

@@ -45,7 +45,8 @@ func shellInTerminal() {
 		_, err := unix.Poll([]unix.PollFd{{Fd: 0, Events: unix.POLLIN}}, -1)
 		return err
 	}
-	shell, err := New(Options{Client: fake, Stdout: os.Stdout, Stderr: os.Stderr, Terminal: true, Interrupts: interrupts})
+	stderr := interruptAtNote{interrupts}
+	shell, err := New(Options{Client: fake, Stdout: os.Stdout, Stderr: stderr, Terminal: true, Interrupts: interrupts})
 	if err != nil {
 		panic(err)
 	}
@@ -60,6 +61,16 @@ func shellInTerminal() {
 		panic(err)
 	}
 	fmt.Printf("ended: %v\n", errors.Join(shell.Interact(context.Background(), terminal), terminal.Close()))
+}
+
+// interruptAtNote is standard error. It interrupts the shell at a note that the shell prints between two prompts.
+type interruptAtNote struct{ interrupts chan<- os.Signal }
+
+func (w interruptAtNote) Write(text []byte) (int, error) {
+	if strings.Contains(string(text), "the statement continues") {
+		w.interrupts <- os.Interrupt
+	}
+	return os.Stderr.Write(text)
 }
 
 // TestTerminal proves with a pseudo-terminal that pasted text is not changed, and that no part of it is interpreted as
@@ -101,6 +112,40 @@ func TestInterruptDiscardsWaitingInput(t *testing.T) {
 	p.Await("output", "flood\r\nflood\r\n")
 	p.Send("\x03")
 	p.Await("Ctrl-C", "-- skipped 2 statements, beginning with: drop table a;")
+}
+
+// Ctrl-C can arrive together with the lines, while the prompt still reads it as a key.
+func TestWaitingInterruptDiscardsInput(t *testing.T) {
+	lines := strings.Repeat("drop table a;\r", 100)
+	for name, sent := range map[string]string{
+		"behind Enter":          "drop table a;\r",
+		"behind a marked paste": string(pasteBegin) + lines + string(pasteEnd) + "\r",
+		"behind unmarked lines": lines,
+		"within a statement":    "drop\rtable a;\r",
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := startTerminal(t, "shell")
+			p.Send(sent + "\x03select 1;\r")
+			p.Await("the next statement", `["`)
+			p.Await("its end", "\n")
+			if got, want := p.Text(p.Line()-1, p.Line()), `["select 1;"]`+"\n"; got != want {
+				t.Errorf("the shell runs %q, want %q", got, want)
+			}
+		})
+	}
+}
+
+// A signal that arrives between two waiting lines ends them, and one before a line was typed does not.
+func TestInterruptBetweenLines(t *testing.T) {
+	p := startTerminal(t, "shell")
+	p.Send("drop table\rhelp\r;\rdrop table b;\r")
+	p.Await("the signal", "-- skipped 2 statements, beginning with: drop table help")
+	p.Await("the prompt", pasteModeOn+"rsqld> ")
+	p.Send("select\rhelp\r")
+	p.Await("the signal", "the statement continues")
+	p.Await("the prompt", pasteModeOn+promptMore)
+	p.Send(";\r")
+	p.Await("a later line", `["select\nhelp\n;"]`)
 }
 
 // TestInterruptWhilePasteIsShown proves that Ctrl-C discards a paste although the line editor is not running. The

@@ -39,7 +39,6 @@ func stepsOf(splitter *Splitter, text string) (steps []step, err error) {
 
 // enter runs an entry. It returns nil or an *Exit.
 func (s *Shell) enter(ctx context.Context, editor Editor, splitter *Splitter, text string) error {
-	s.forgetInterrupts()
 	before := s.Client.Transaction()
 	steps, err := stepsOf(splitter, text+"\n")
 	if err != nil {

@@ -56,7 +56,10 @@ func (s *Shell) Interact(ctx context.Context, editor Editor) error {
 	if s.Confirm == nil {
 		s.Confirm = func(_ context.Context, question string) (bool, error) { return ask(editor, question) }
 	}
-	if terminal, is := editor.(*Terminal); is && !terminal.plain && runtime.GOOS != "windows" {
+	terminal, is := editor.(*Terminal)
+	seesTypeAhead := is && !terminal.plain && runtime.GOOS != "windows"
+	if seesTypeAhead {
+		terminal.forgetInterrupts = s.forgetInterrupts
 		s.height = func() int { _, lines := terminalSize(); return lines }
 		s.hasTypedAhead = terminal.keyboard.hasInput
 	}
@@ -68,6 +71,9 @@ func (s *Shell) Interact(ctx context.Context, editor Editor) error {
 			prompt = promptMore
 		}
 		line, err := editor.Prompt(prompt)
+		if !seesTypeAhead {
+			s.forgetInterrupts()
+		}
 		switch {
 		case errors.Is(err, ErrAborted):
 			if aborts++; aborts == 2 {
@@ -177,7 +183,7 @@ func (s *Shell) greet() {
 		cmp.Or(s.Client.Product(), "rsqld"), s.nodeOf(s.Client), s.Client.Address())
 }
 
-// forgetInterrupts drops interrupts that arrived while no statement was running.
+// forgetInterrupts drops the interrupts that are waiting.
 func (s *Shell) forgetInterrupts() {
 	for {
 		select {

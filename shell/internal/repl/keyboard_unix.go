@@ -133,6 +133,21 @@ func (k *keyboard) discard() (text string, isComplete bool) {
 	return unmarked.Replace(string(lineEnds(waiting))), len(waiting) <= maxPaste
 }
 
+// takeAbort reports whether a Ctrl-C is waiting after a prompt has read its line, and then discards the input before it.
+func (k *keyboard) takeAbort() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	chunk := make([]byte, 4<<10)
+	for len(k.in) <= maxPaste && k.inputWithin(0) {
+		n, err := k.terminal.Read(chunk)
+		if err != nil {
+			break // the next prompt meets it again
+		}
+		k.in = append(k.in, chunk[:n]...)
+	}
+	return k.skipToAbort()
+}
+
 // hasInput reports whether the user has typed a line that no prompt has read.
 func (k *keyboard) hasInput() bool {
 	if k.isReading { // the reader holds mu until the next line

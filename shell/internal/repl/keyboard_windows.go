@@ -38,5 +38,8 @@ func isPasted() bool {
 // isAborting returns false, because the line editor reads Ctrl-C itself.
 func (*keyboard) isAborting() bool { return false }
 
+// takeAbort returns false, because the waiting input stays unknown.
+func (*keyboard) takeAbort() bool { return false }
+
 // hasInput returns false. Only the automatic pager asks, which Windows lacks.
 func (*keyboard) hasInput() bool { return false }

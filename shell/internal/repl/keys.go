@@ -84,6 +84,22 @@ func (k *keys) convert(paused bool) (out []byte, need need) {
 	return out, needInput
 }
 
+// skipToAbort removes the input up to the first Ctrl-C that is a key, and reports whether there is one.
+func (k *keys) skipToAbort() bool {
+	if bytes.IndexByte(k.in, 0x03) < 0 { // saves the conversion of a long paste for each of its lines
+		return false
+	}
+	for ahead := (keys{in: k.in}); ; {
+		switch out, need := ahead.convert(true); {
+		case bytes.HasSuffix(out, []byte{0x03}):
+			*k = keys{in: ahead.in}
+			return true
+		case need == needInput:
+			return false
+		}
+	}
+}
+
 // endsLine reports whether the line editor ends a line at a key: Enter or Ctrl-C.
 func endsLine(key byte) bool { return key == '\r' || key == '\n' || key == 0x03 }
 

@@ -41,6 +41,23 @@ func TestKeys(t *testing.T) {
 	}
 }
 
+// Only a Ctrl-C that the user has pressed discards the input before it.
+func TestSkipToAbort(t *testing.T) {
+	const begin, end = "\x1b[200~", "\x1b[201~"
+	for in, want := range map[string]string{
+		"a\rb\r\x03c\r\x03":              "c\r\x03",
+		begin + "a\rb" + end + "\r\x03c": "c",
+		"a\rb\r":                         "a\rb\r",
+		begin + "a\x03" + end + "\r":     begin + "a\x03" + end + "\r",
+		begin + "a\x03b":                 begin + "a\x03b",
+	} {
+		k := keys{in: []byte(in)}
+		if found := k.skipToAbort(); string(k.in) != want || found != (in != want) {
+			t.Errorf("%q leaves %q and reports %t, want %q", in, k.in, found, want)
+		}
+	}
+}
+
 // readKeys processes the output of a terminal in chunks of at most size bytes.
 func readKeys(sent string, size int) string {
 	k, out := keys{}, ""
