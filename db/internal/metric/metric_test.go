@@ -60,14 +60,20 @@ func TestNormalize(t *testing.T) {
 		"select 'unterminated secret":                                    "select ?",
 		"select 1; select 2":                                             "select ?; select ?",
 		// SQLite takes a text in double quotes for a value if no column has this name.
-		`select "a" from "t" where "x" = "a"`: `select ? from "t" where ? = ?`,
-		`select a in ("x", "y"), lower("x")`:  `select a in (?),lower(?)`,
+		`select "a" from "t" where "x" = "a"`: `select "?" from "t" where "?" = "?"`,
+		`select a in ("x", "y"), lower("x")`:  `select a in ("?"),lower("?")`,
 		`select "t"."a" from "t" join "u"`:    `select "t"."a" from "t" join "u"`,
 		"":                                    "",
 		// Where only a name can stand, it may have any characters.
 		`select "a b"."c d" as "é" from "a b" join "x-y"`: `select "a b"."c d" as "é" from "a b" join "x-y"`,
-		`update "a b" set "c d" = "e f"`:                  `update "a b" set "c d" = ?`,
-		`insert into "a b" select a is distinct from "x"`: `insert into "a b" select a is distinct from ?`,
+		`update "a b" set "c d" = "e f"`:                  `update "a b" set "c d" = "?"`,
+		`insert into "a b" select a is distinct from "x"`: `insert into "a b" select a is distinct from "?"`,
+		// Other lists keep their length, and the numbers of columns are no values.
+		"insert into s select i, 0, 1, 'x'||i from n":             "insert into s select i,?,?,?||i from n",
+		"select substr(a, 1, 2) from t limit 5, 10":               "select substr(a,?,?) from t limit ?,?",
+		"select 1 where a in (select 1, 2) or b in (1, 2)":        "select ? where a in (select ?,?) or b in (?)",
+		"select a, 1 from t group by 1 order by 2 desc, 1":        "select a,? from t group by 1 order by 2 desc,1",
+		"select a from t order by 7 - a, f(a, 7), 777 limit 7, 7": "select a from t order by ? - a,f(a,?),? limit ?,?",
 	} {
 		if got := Normalize(text, false); got != want {
 			t.Errorf("%q becomes %q, want %q", text, got, want)
@@ -79,9 +85,9 @@ func TestNormalize(t *testing.T) {
 func TestNormalizeUnderStrictQuotes(t *testing.T) {
 	for text, want := range map[string]string{
 		`select "a b" from "t" where "c" = 'x'`:              `select "a b" from "t" where "c" = ?`,
-		`select "a" from t; create table "u"(a default "x")`: `select "a" from t; create table "u"(a default ?)`,
-		`pragma key="x"`:  `pragma key=?`,
-		`vacuum into "x"`: `vacuum into ?`,
+		`select "a" from t; create table "u"(a default "x")`: `select "a" from t; create table "u"(a default "?")`,
+		`pragma key="x"`:  `pragma key="?"`,
+		`vacuum into "x"`: `vacuum into "?"`,
 	} {
 		if got := Normalize(text, true); got != want {
 			t.Errorf("%q becomes %q, want %q", text, got, want)

@@ -197,3 +197,27 @@ func TestTopExplainsMissingIndex(t *testing.T) {
 		}
 	})
 }
+
+// A plan is that of the original statement, or there is none.
+func TestTopExplainsNoGarbledText(t *testing.T) {
+	t.Parallel()
+	withCluster(t, whole.Options{Nodes: 1}, func(t *testing.T, c *cluster) {
+		conn := c.open(0)
+		mustRun(t, conn, "create table job(id integer primary key, state); create table s(a, b, c, d)")
+		mustRun(t, conn, "pragma quoted_strings=on")
+		for sql, want := range map[string]string{
+			`update "job" set "state" = 1 where "id" = 7`:              "no plan: words in double quotes are hidden",
+			`delete from "job" where "job"."id" = 7`:                   "SEARCH job USING INTEGER PRIMARY KEY",
+			"insert into s select id, 0, 1, 'x' from job":              "SCAN job",
+			"select state from job order by 1":                         "USE TEMP B-TREE FOR ORDER BY",
+			"insert into s values(1, 2, 3, (select max(id) from job))": "no plan: its VALUES are shortened",
+		} {
+			time.Sleep(time.Minute)
+			mustRun(t, conn, sql)
+			beginning := strings.Join(strings.Fields(sql)[:3], " ")
+			if got := rowWith[listedStatement](t, conn, "{"+beginning, "plans", "30s"); !strings.Contains(got.Plan, want) {
+				t.Errorf("%s: got %+v, want %q", sql, got, want)
+			}
+		}
+	})
+}

@@ -53,7 +53,7 @@ func TestQuotedValuesAreHidden(t *testing.T) {
 	if strings.Contains(top, "private") || !strings.Contains(top, `select "name" from t`) {
 		t.Errorf("the statements are %s", top)
 	}
-	if log.count("private") != 0 || log.count("select max(?) from t") != 1 {
+	if log.count("private") != 0 || log.count(`select max(\"?\") from t`) != 1 {
 		t.Errorf("%d lines of the log have a value, or the last statement is missing", log.count("private"))
 	}
 }

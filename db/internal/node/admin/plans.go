@@ -96,6 +96,22 @@ func insertsValues(statement string) bool {
 	return sqltext.ParseHead(statement).Inserts()
 }
 
+// garbling returns why a normalized statement would have another meaning than its original, or an empty string.
+func garbling(statement string) string {
+	s := sqltext.NewScanner(statement)
+	hasRows := false
+	for t := s.Next(); t.Kind != sqltext.End; t = s.Next() {
+		hasRows = hasRows || t.Is("values")
+		switch {
+		case t.Text == metric.HiddenName:
+			return "words in double quotes are hidden, because they may be values; use EXPLAIN QUERY PLAN on the original"
+		case hasRows && t.Kind == sqltext.Parameter:
+			return "its VALUES are shortened; use EXPLAIN QUERY PLAN on the original"
+		}
+	}
+	return ""
+}
+
 // planOf returns the plan of a normalized text with a step in each line, or why it has none.
 func (c *caller) planOf(ctx context.Context, database, text string) string {
 	if len(text) > metric.MaxStatementBytes-utf8.UTFMax {
@@ -109,6 +125,10 @@ func (c *caller) planOf(ctx context.Context, database, text string) string {
 	var lines []string
 	for statement := range sqltext.Statements(text) {
 		if !usesRows(statement) || insertsValues(statement) {
+			continue
+		}
+		if why := garbling(statement); why != "" {
+			lines = append(lines, "no plan: "+why)
 			continue
 		}
 		steps, err := readRows[step](ctx, c, database, "EXPLAIN QUERY PLAN "+statement)
