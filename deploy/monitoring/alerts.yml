@@ -24,6 +24,13 @@ groups:
         annotations:
           summary: "{{ $labels.node }} has little disk space: writes fail soon"
           action: "Delete rows, or enlarge the disk. Writes fail when only the reserve (--disk-reserve) is left."
+      - alert: RsqldDatabaseBlocked
+        expr: max by (job, check, node) (rsqld_health_warnings{check="blocked"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "One write or transaction holds a database, and other writers fail"
+          action: "`rsqld status` names the database and the session. Wait for its end, or roll it back with `rsqld cancel ID`."
       - alert: RsqldCertificateExpires
         expr: max by (job, check, node) (rsqld_health_warnings{check="certificate"}) > 0
         for: 1h
@@ -78,7 +85,7 @@ groups:
           summary: "The archive was emptied, or has a gap"
           action: "`rsqld incidents` shows what is lost, and ends the alert. A larger --log-max-bytes allows longer outages of the store."
       - alert: RsqldUnhealthy
-        expr: max by (job, check, node) (rsqld_health_warnings{check!~"quorum|leader|unreachable|disk|database_size|certificate|differs|disputed|wrong_results|damaged|not_compared|archive_behind|archive_failing|archive_stalled|archive_incomplete|archive_gap|upgrade"}) > 0
+        expr: max by (job, check, node) (rsqld_health_warnings{check!~"quorum|leader|unreachable|disk|blocked|database_size|certificate|differs|disputed|wrong_results|damaged|not_compared|archive_behind|archive_failing|archive_stalled|archive_incomplete|archive_gap|upgrade"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:

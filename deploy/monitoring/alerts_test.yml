@@ -61,6 +61,7 @@ tests:
       - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="leader"}', values: *warns}
       - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="unreachable"}', values: *warns}
       - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="disk"}', values: *warns}
+      - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="blocked"}', values: *warns}
       - {series: 'rsqld_health_warnings{job="rsqld", instance="a", check="database_size"}', values: *warns}
       - {series: 'rsqld_database_bytes{job="rsqld", instance="a", database="shop"}', values: 89x11 90x308}
       - {series: 'rsqld_database_max_bytes{job="rsqld", instance="a", database="shop"}', values: 100x320}
@@ -87,6 +88,7 @@ tests:
           - {labels: '{alertname="RsqldNoLeader", check="leader"}', value: 1}
           - {labels: '{alertname="RsqldVoterUnreachable", check="unreachable"}', value: 1}
           - {labels: '{alertname="RsqldDiskAlmostFull", check="disk"}', value: 1}
+          - {labels: '{alertname="RsqldDatabaseBlocked", check="blocked"}', value: 1}
           - {labels: '{alertname="RsqldDatabaseAlmostFull", check="database_size", database="shop"}', value: 1}
           - {labels: '{alertname="RsqldCertificateExpires", check="certificate"}', value: 1}
           - {labels: '{alertname="RsqldContentDiffers", check="differs"}', value: 1}

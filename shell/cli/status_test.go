@@ -41,7 +41,7 @@ func TestStatusScreen(t *testing.T) {
 	} {
 		w := newWorld("status")
 		w.cluster.rows = map[string][][]any{"survey": {{`{"tolerates":-1,"nodes":[` + node + `]}`}}}
-		mustContain(t, w.output(t, 1), "No majority", want)
+		mustContain(t, w.output(t, 1), "The cluster is unavailable. No majority", want)
 	}
 }
 

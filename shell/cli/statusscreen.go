@@ -19,6 +19,8 @@ func printSurvey(w io.Writer, s control.Survey) error {
 	state := "degraded"
 	if s.Well {
 		state = "healthy"
+	} else if s.Tolerates < 0 {
+		state = "unavailable"
 	}
 	fmt.Fprintf(w, "The cluster is %s. %s\n\n", state, tolerance(s))
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
 )
@@ -71,6 +72,22 @@ func TestStatusNamesCauses(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A log that waits for space is no hung disk.
+func TestFullDiskDoesNotHang(t *testing.T) {
+	Start(t, Options{}, func(c *Cluster) {
+		c.Node(2).disk.set(true, false)
+		c.must(c.Client(1).Exec("create table t(a)"))
+		var reports string
+		for range 20 {
+			time.Sleep(time.Second)
+			reports += c.warningsAt(c.Node(1)) + fmt.Sprintln(c.Node(2).readiness())
+		}
+		if strings.Contains(reports, "hangs") || !strings.Contains(reports, "n2: disk full") {
+			c.Errorf("the reports are:\n%s", reports)
+		}
+	})
 }
 
 // TestStopWhenPermitted stops nodes whenever the cluster permits it, starts them, and changes their roles, without pauses. After

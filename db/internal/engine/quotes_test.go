@@ -165,6 +165,7 @@ func TestMisspelledDefinitions(t *testing.T) {
 		`create trigger x after update on log when new."what" <> "OLD".what begin
 			select case when new.what then raise(abort, "no " || lower(new.what)) else "gone" end from note; end`,
 		`create temp trigger x after delete on log begin insert into log select "gone" from note; end; drop trigger x`,
+		`; /* first */ ; create view x as select "gone" from note`,
 		`create table y(body); create view x as select "gone" from y`,
 		`alter table note add x check (x is not "gone")`,
 		`alter table main."note" add column "x" default (1) check ("note"."x" = 1) check ("gone" is not null)`,

@@ -77,6 +77,11 @@ var healthCauses = map[string]healthCause{
 	"full disk": {nodes: 1, says: says{"disk": "n1: disk full"}, harm: func(c *patient) {
 		c.restartWith(1, func(config *db.Config) { config.DiskReserve = 1 << 40 })
 	}},
+	"blocked writer": {configure: keepIdleTransactions, says: says{"blocked": "has held the database default for"},
+		harm: func(c *patient) {
+			c.holdDatabase()
+			c.failWriter()
+		}},
 	"wrong clock": {says: says{"clock": "n2: "}, harm: func(c *patient) { c.Node(2).SetClock(time.Hour) }},
 	"write in the future": {nodes: 1, says: says{"time": "stands still"}, harm: func(c *patient) {
 		c.Node(1).SetClock(time.Hour)
@@ -237,6 +242,73 @@ func TestHealthChecks(t *testing.T) {
 			t.Errorf("the check %s needs a cause in healthCauses", check)
 		}
 	}
+}
+
+func keepIdleTransactions(_ int, config *db.Config) {
+	config.TransactionIdle, config.TransactionTime = time.Hour, time.Hour
+}
+
+// holdDatabase begins a migration that keeps the write lock.
+func (c *patient) holdDatabase() *driver.Conn {
+	conn, err := c.Connector(driver.Config{}).Open(c.Context())
+	noError(c, err)
+	c.Cleanup(func() { conn.Close() })
+	mustRun(c.T, conn, "begin immediate")
+	mustRun(c.T, conn, "create table u(a)")
+	return conn
+}
+
+// failWriter lets a write give up after a second.
+func (c *patient) failWriter() {
+	conn, err := c.Connector(driver.Config{}).Open(c.Context())
+	noError(c, err)
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(c.Context(), time.Second)
+	defer cancel()
+	results, err := conn.Execute(ctx, driver.Request{SQL: "insert into t values(2)"})
+	if err == nil {
+		_, err = drain(results)
+	}
+	if err == nil {
+		c.Fatal("the write was not blocked")
+	}
+}
+
+// A database is blocked only while both hold: its lock is old, and a writer has failed behind it. The warning changes
+// neither readiness nor may_stop, and its remedy ends it.
+func TestBlockedDatabase(t *testing.T) {
+	t.Parallel()
+	whole.Start(t, whole.Options{Configure: keepIdleTransactions}, func(started *whole.Cluster) {
+		c := &patient{Cluster: started}
+		expectHealthy := func(when string) {
+			if s := c.survey(); !s.Well {
+				c.Errorf("%s: %v", when, s.Warnings)
+			}
+		}
+		c.Node(1).Exec("create table t(a)")
+		noError(c, c.Admin().Control("set", "cluster.verify_interval=20s")) // the node itself will wait to write
+		c.await(nil)
+		first := c.holdDatabase()
+		c.failWriter()
+		expectHealthy("behind a young transaction")
+		mustRun(c.T, first, "rollback")
+
+		c.holdDatabase()
+		time.Sleep(5 * time.Minute)
+		expectHealthy("behind a migration that nobody waits for")
+		c.failWriter()
+		s := c.survey()
+		if len(s.Warnings) != 1 || s.Warnings[0].Check != "blocked" || s.Tolerates != 1 {
+			c.Fatalf("the survey is %+v", s)
+		}
+		if check, err := typed.New(first.Control).MayStop(c.Context(), "n2"); err != nil || check.Refusal != "" {
+			c.Errorf("may_stop answers %+v, %v", check, err)
+		}
+		_, session, _ := strings.Cut(s.Warnings[0].Remedy, "`rsqld cancel ")
+		mustControl(c.T, first, "cancel", strings.TrimSuffix(session, "`"))
+		c.await(nil)
+		c.Node(2).Exec("insert into t values(3)")
+	})
 }
 
 // patient is a cluster with the table t.

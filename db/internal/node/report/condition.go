@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -81,7 +82,14 @@ func (rp *Reporter) Findings() (found []control.Warning) {
 		add(survey.Stalled, "cannot open databases whose files another program holds: "+survey.List(names),
 			"end that program, such as sqlite3, and open a backup instead")
 	}
-	add(survey.Disk, rp.disk.Warning(), "enlarge its disk, or delete rows or other files")
+	add(survey.Disk, cmp.Or(rp.disk.Warning(), rp.fullLog()), "enlarge its disk, or delete rows or other files")
+	for _, b := range rp.stores.Blockers() {
+		text := fmt.Sprintf("other writers have failed because the session %s has held the database %s for %v",
+			b.Session, b.Database, b.Held.Round(time.Second))
+		add(survey.Blocked, text,
+			fmt.Sprintf("`rsqld sessions` shows its statement: wait for its end, or roll it back with `rsqld cancel %s`",
+				b.Session))
+	}
 	for _, repeat := range rp.catchUps.Repeats() {
 		if rp.endpoint.Connected(repeat.Peer) { // a larger log does not help a member that is down
 			text, remedy := repeat.Warning(rp.cluster.MemberName(repeat.Peer))
@@ -114,6 +122,14 @@ func (rp *Reporter) Findings() (found []control.Warning) {
 		found = append(found, check()...)
 	}
 	return found
+}
+
+// fullLog returns a warning if a write of the log waits for space, or an empty string.
+func (rp *Reporter) fullLog() string {
+	if rp.replica.WaitsForRoom() {
+		return "disk full: a write of its log waits for space"
+	}
+	return ""
 }
 
 // listedTime is for how long a survey lists a healing.

@@ -76,6 +76,9 @@ func (rp *Reporter) CheckReady(ctx context.Context, lag, wait time.Duration) *fa
 	if hang := rp.cluster.DiskHang(); hang != "" && rp.cluster.Yields() {
 		return notReady("%s", hang)
 	}
+	if full := rp.fullLog(); full != "" && rp.cluster.Yields() {
+		return notReady("%s", cmp.Or(rp.disk.Warning(), full))
+	}
 	if err := cmp.Or(rp.replica.Err(), rp.databases.Quarantined(), rp.engine.Damage()); err != nil {
 		return notReady("%v", err)
 	}

@@ -15,6 +15,7 @@ var (
 	Unreachable       = declare("unreachable")
 	Stalled           = declare("stalled")
 	Disk              = declare("disk")
+	Blocked           = declare("blocked")
 	Clock             = declare("clock")
 	FailingEntry      = declare("failing_entry")
 	Damaged           = declare("damaged")
