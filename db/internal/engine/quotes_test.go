@@ -161,7 +161,8 @@ func TestMisspelledDefinitions(t *testing.T) {
 		`create view x(a) as with n as (select "gone" from books) select * from n -- ` + "`",
 		`create trigger x after insert on log begin delete from note where "gone" is not null; end`,
 		`create trigger if not exists log after insert on log begin select 1; update note set kind = "gone"; end`,
-		`create trigger x after update of "what" on "log" for each row when (select "gone" from note) begin select 1; end`,
+		`create trigger x after update of "what" on "log" for each row
+			when (select "gone" from note) begin select 1; end`,
 		`create trigger x after update on log when new."what" <> "OLD".what begin
 			select case when new.what then raise(abort, "no " || lower(new.what)) else "gone" end from note; end`,
 		`create temp trigger x after delete on log begin insert into log select "gone" from note; end; drop trigger x`,

@@ -108,7 +108,7 @@ func (t *Terminal) Prompt(prompt string) (string, error) {
 		return withoutCutLine(t.readPlain(prompt))
 	}
 	line, err := t.readEdited(prompt)
-	// From here on, Ctrl-C is a signal again. One that has arrived as a key behind Enter would wait until the line has run.
+	// From here on, Ctrl-C is a signal again. One that has come as a key would wait until the line has run.
 	if err == nil && t.keyboard.takeAbort() {
 		fmt.Println("^C")
 		return line, ErrAborted

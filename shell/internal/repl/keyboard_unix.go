@@ -133,7 +133,7 @@ func (k *keyboard) discard() (text string, isComplete bool) {
 	return unmarked.Replace(string(lineEnds(waiting))), len(waiting) <= maxPaste
 }
 
-// takeAbort reports whether a Ctrl-C is waiting after a prompt has read its line, and then discards the input before it.
+// takeAbort reports whether a Ctrl-C is waiting behind the line of a prompt, and then discards the input before it.
 func (k *keyboard) takeAbort() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()

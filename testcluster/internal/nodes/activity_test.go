@@ -215,7 +215,8 @@ func TestTopExplainsNoGarbledText(t *testing.T) {
 			time.Sleep(time.Minute)
 			mustRun(t, conn, sql)
 			beginning := strings.Join(strings.Fields(sql)[:3], " ")
-			if got := rowWith[listedStatement](t, conn, "{"+beginning, "plans", "30s"); !strings.Contains(got.Plan, want) {
+			got := rowWith[listedStatement](t, conn, "{"+beginning, "plans", "30s")
+			if !strings.Contains(got.Plan, want) {
 				t.Errorf("%s: got %+v, want %q", sql, got, want)
 			}
 		}

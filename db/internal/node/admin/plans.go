@@ -104,9 +104,9 @@ func garbling(statement string) string {
 		hasRows = hasRows || t.Is("values")
 		switch {
 		case t.Text == metric.HiddenName:
-			return "words in double quotes are hidden, because they may be values; use EXPLAIN QUERY PLAN on the original"
+			return "words in double quotes are hidden, because they may be values"
 		case hasRows && t.Kind == sqltext.Parameter:
-			return "its VALUES are shortened; use EXPLAIN QUERY PLAN on the original"
+			return "its VALUES are shortened"
 		}
 	}
 	return ""
@@ -128,7 +128,7 @@ func (c *caller) planOf(ctx context.Context, database, text string) string {
 			continue
 		}
 		if why := garbling(statement); why != "" {
-			lines = append(lines, "no plan: "+why)
+			lines = append(lines, "no plan: "+why+"; use EXPLAIN QUERY PLAN on the original")
 			continue
 		}
 		steps, err := readRows[step](ctx, c, database, "EXPLAIN QUERY PLAN "+statement)
