@@ -25,6 +25,7 @@
 // the last archived command with its log (continuity.go), and begins a new epoch if they differ (epoch.go). It
 // announces itself with a numbered object (writer.go), and looks for a successor before each upload. That reveals a
 // running clone (tenure.go). Followers look for that object in their store, which reveals another directory or key.
+// The two sides of a recovery take the archive only from a silent one, and the original only after a later write.
 //
 // # Wrong copies
 //
