@@ -3,6 +3,7 @@ package db
 import (
 	"context"
 	"errors"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -299,6 +300,25 @@ func TestSurveyOfQuarantined(t *testing.T) {
 		c := survey(t, dir)
 		if (c.Quarantined != nil) != (want != "") || want != "" && !strings.Contains(c.Quarantined.Error(), want) {
 			t.Errorf("%s: quarantined: %v", note, c.Quarantined)
+		}
+	}
+}
+
+// A cluster that was restored from the archive replaces the former one on purpose, so old nodes may dial it.
+func TestDialledRestoredClusterIsReady(t *testing.T) {
+	for _, isRestored := range []bool{false, true} {
+		config := Config{Data: t.TempDir()}
+		err := openUnitWith(t, config).Close(t.Context())
+		if isRestored {
+			err = errors.Join(err, offline.ContinueAbove(config.Data, 100))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		n := openUnitWith(t, config)
+		n.noteForeignPeer(&net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 4002})
+		if err := n.Ready(t.Context(), time.Minute); (err == nil) != isRestored {
+			t.Errorf("restored: %t, and the readiness is %v", isRestored, err)
 		}
 	}
 }
