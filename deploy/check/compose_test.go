@@ -26,7 +26,7 @@ func compose(t *testing.T, overrides ...types.ConfigFile) *types.Project {
 	return project
 }
 
-// TestComposeOptions proves that the nodes start again after a restart of Docker, and can write to /tmp.
+// TestComposeOptions proves that the nodes start again after a restart of Docker, and have /tmp on a disk.
 func TestComposeOptions(t *testing.T) {
 	for name, service := range compose(t).Services {
 		if service.Restart != types.RestartPolicyUnlessStopped {
@@ -35,8 +35,9 @@ func TestComposeOptions(t *testing.T) {
 		if service.Environment["RSQLD_HTTP_INSECURE"] == nil || service.Ports[0].HostIP != "127.0.0.1" {
 			t.Errorf("%s must accept plain HTTP from this machine, and only from it", name)
 		}
-		if !slices.Contains(service.Tmpfs, "/tmp:mode=1777") {
-			t.Errorf("%s has the temporary file systems %q", name, service.Tmpfs)
+		isTmp := func(v types.ServiceVolumeConfig) bool { return v.Target == "/tmp" && v.Type == types.VolumeTypeVolume }
+		if len(service.Tmpfs) > 0 || !slices.ContainsFunc(service.Volumes, isTmp) {
+			t.Errorf("%s has the temporary file systems %q and the volumes %v", name, service.Tmpfs, service.Volumes)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func (j *archiveJob) workName() string {
 }
 
 // directory returns the directory for the files of a restore, which is removed after it. The system's temporary
-// directory is often small or in memory, so --data uses it only if its own disk is too small for both copies.
+// directory is often small, so --data uses it only if its own disk is too small for both copies.
 func (j *archiveJob) directory(ctx context.Context) (string, error) {
 	if j.options.work != "" {
 		return filepath.Join(j.options.work, j.workName()), nil
