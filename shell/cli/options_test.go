@@ -215,7 +215,7 @@ var httpUses = []optionUse{
 	{steps("GET /db/backup?fmt=SQL&compress X-Namespace:default"), gzipped(copyOf())},
 	{steps("GET /db/backup?fmt=sql&tables=order_items,+Café+Menü&tables=HELP_PAGES"),
 		copyOf("order_items", "Café Menü", "help_pages")},
-	{steps("POST /db/load"+inScratch+ordinarySQL, saveScratch), copyOf()},
+	{steps("rsqld set sql.foreign_keys.scratch=on", "POST /db/load"+inScratch+ordinarySQL, saveScratch), copyOf()},
 
 	{steps("GET /db/query?q=select+*+from+[order]"), containing(
 		`[[1,1,"2024-02-29T12:00:00Z",true,"web"],[9007199254740993,2,"2024-02-29T12:00:00Z",false,null]]`)},

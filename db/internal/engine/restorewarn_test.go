@@ -16,7 +16,8 @@ func TestRestoreWarnsOfActions(t *testing.T) {
 		file := foreign(t, nil, "create table p(id primary key); create table c(p references p "+action+")")
 		_, warnings := restored(t, restorefile.RestoreOptions{Database: "shop"}, file)
 		for _, part := range []string{"ON DELETE actions", "`rsqld set sql.foreign_keys.shop=off`",
-			"foreign_keys=off to its data source name", "better-sqlite3 and node:sqlite have them on"} {
+			"foreign_keys=off to its data source name", "better-sqlite3 and node:sqlite have them on",
+			"Go and Node.js"} {
 			if strings.Contains(warnings, part) != warns {
 				t.Errorf("%q: the warnings are %q; want %q in them: %t", action, warnings, part, warns)
 			}
