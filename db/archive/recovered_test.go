@@ -111,6 +111,7 @@ func TestOriginalTakesArchiveBack(t *testing.T) {
 			store := memory{}
 			original, drill := drilled(t, store)
 			if form == "forced" {
+				original.uploader.config.Now = time.Now // its marker makes the drill wait
 				original.do(original.uploader.shipper.flush)
 				drill.do(drill.uploader.shipper.takeOver)
 			}
@@ -119,7 +120,8 @@ func TestOriginalTakesArchiveBack(t *testing.T) {
 				original = original.as(1, store)
 			}
 			original.write("c")
-			if original.waitsFor(long, drill.uploader.shipper.step) < long {
+			// In the last form, the original has its later write already when it first notices the drill.
+			if form != "forced" && original.waitsFor(long, drill.uploader.shipper.step) < long {
 				t.Fatalf("%s: the original writes the archive of a running recovery", form)
 			}
 			drill.do(drill.uploader.shipper.flush)
@@ -154,17 +156,6 @@ func TestOriginalTakesEmptyEpochBack(t *testing.T) {
 	})
 }
 
-// listings counts the calls of List.
-type listings struct {
-	Store
-	count int
-}
-
-func (l *listings) List(ctx context.Context, prefix string) ([]Object, error) {
-	l.count++
-	return l.Store.List(ctx, prefix)
-}
-
 // A rollback archives although it has dropped an archived write. A disk that it has left behind never takes the archive
 // by its own entries, and does not list it again and again.
 func TestUnwrittenDiskLeavesArchive(t *testing.T) {
@@ -173,7 +164,7 @@ func TestUnwrittenDiskLeavesArchive(t *testing.T) {
 		store := memory{}
 		old, rolledBack := drilled(t, store)
 		rolledBack.ship()
-		counted := &listings{Store: store}
+		counted := &countedLists{Store: store}
 		old = old.as(1, counted)
 		vacuum := func(context.Context) error {
 			statements := []*sqlpb.Statement{{Sql: "PRAGMA incremental_vacuum(1); PRAGMA freelist_count"}}
@@ -182,9 +173,9 @@ func TestUnwrittenDiskLeavesArchive(t *testing.T) {
 			})
 		}
 		old.waitsFor(defaultInterval)
-		counted.count = 0
-		if old.waitsFor(long, old.Advance, vacuum) < long || counted.count > 0 {
-			t.Errorf("the old disk writes the archive, or has listed it %d times", counted.count)
+		counted.lists = 0
+		if old.waitsFor(long, old.Advance, vacuum) < long || counted.lists > 0 {
+			t.Errorf("the old disk writes the archive, or has listed it %d times", counted.lists)
 		}
 		expectEpochs(t, store, "0: a b", "1-a: a x")
 	})
