@@ -120,6 +120,10 @@ func TestIdempotencyKey(t *testing.T) {
 				t.Errorf("the key %.10q: %s", key, got.body)
 			}
 		}
+		got := send(t, sites[1], "POST", "/db/load", "SQLite format 3\x00"+strings.Repeat("\x00", 512), header, "file")
+		if got.status != 400 || !strings.Contains(got.body, "send the file without the key") {
+			t.Errorf("a SQLite file with a key gets %d %s", got.status, got.body)
+		}
 		run(t, sites[1], []step{scalar("SELECT count(*) FROM t", "integer", fmt.Sprint(total))})
 	})
 }
