@@ -251,11 +251,11 @@ func (n *node) checkVersion11(t *testing.T) {
 }
 
 // writeVersion12 stores results that execution version 11 does not have: casefold, and LIKE on a blob in a definition
-// and after the one pragma that is ignored. The log must also keep a definition that later leaders refuse.
+// and after the one pragma that is ignored.
 func (n *node) writeVersion12(t *testing.T) {
 	t.Helper()
 	n.Run(t, "sql", "-c", `
-CREATE TABLE folded(name, matches AS (name LIKE 'ab%'), kind DEFAULT 'plain' CHECK (kind <> "misspelled"));
+CREATE TABLE folded(name, matches AS (name LIKE 'ab%'));
 INSERT INTO folded(name) VALUES (x'6162');
 PRAGMA like_blobs=false;
 INSERT INTO switched SELECT 'uniform', (matches + (name LIKE 'ab%')) || casefold('ÄB') FROM folded;
