@@ -166,6 +166,7 @@ func TestMisspelledDefinitions(t *testing.T) {
 		`create trigger x after update on log when new."what" <> "OLD".what begin
 			select case when new.what then raise(abort, "no " || lower(new.what)) else "gone" end from note; end`,
 		`create temp trigger x after delete on log begin insert into log select "gone" from note; end; drop trigger x`,
+		`create trigger x after insert on log begin select new.what, max(1, new.what), "gone" from note; end`,
 		`; /* first */ ; create view x as select "gone" from note`,
 		`create table y(body); create view x as select "gone" from y`,
 		`alter table note add x check (x is not "gone")`,
@@ -223,6 +224,10 @@ func TestDefinitionsWithIntendedStrings(t *testing.T) {
 		`create table x(a default "plain" check ("a" <> ''))`,
 		`create view x as select "label" from "books"`,
 		`create view x as select "a" from (select new.body as a, "old"."id" from note new, note old) where "id"`,
+		`create trigger x after insert on note begin insert into log
+			with r as (select new."body", max(1, new.id), new.kind) select "body" || "kind" from r; end`,
+		`create trigger x after insert on note begin select "id" from (select distinct "old".id from note "old"); end`,
+		`alter table note add x check ("oid" is not 0)`,
 		`create view x as select "a" from later; create table later(a)`,
 		`create virtual table x using fts5(a, tokenize="porter")`,
 		`pragma quoted_strings=on; create view x as select "book"`,

@@ -15,6 +15,11 @@ func TestMisspelledDefinition(t *testing.T) {
 		mustRun(t, conn, "create table note(body)")
 		expectRefusal(t, conn, `no such column: "gone"`, sweep)
 		expectRefusal(t, conn, "quoted_strings=on", "create table item(a)", `create unique index i on item("gone")`)
+		// A migration tool begins its transaction before the pragma with which a dump or a rebuild begins.
+		for _, sql := range []string{"begin", "pragma foreign_keys=off", sweep, "drop trigger sweep", "commit"} {
+			mustRun(t, conn, sql)
+		}
+		expectRefusal(t, conn, `no such column: "gone"`, sweep)
 		mustRun(t, conn, "pragma quoted_strings=on")
 		mustRun(t, conn, sweep)
 	})

@@ -128,6 +128,31 @@ func TestIdempotencyKey(t *testing.T) {
 	})
 }
 
+// In rqlite a temporary table lasts, so the statements that are meant for it must not reach a real one of its name.
+func TestTemporaryTableUncoversNothing(t *testing.T) {
+	t.Parallel()
+	withSites(t, whole.Options{}, func(t *testing.T, _ *whole.Cluster, sites []site) {
+		const create = `"CREATE TEMP TABLE t(x)",`
+		run(t, sites[1], []step{{"POST", "/db/execute", `["CREATE TABLE t AS SELECT 1 AS x"]`, 200, `{"results":[{`}})
+		for _, path := range []string{"/db/execute", "/db/request"} {
+			for _, body := range []string{
+				create + `"DELETE FROM t"`,
+				`"BEGIN",` + create + `"COMMIT","DELETE FROM t"`,
+				create + `"INSERT INTO none VALUES(1)","DELETE FROM t","DROP TABLE t"`,
+			} {
+				if got := send(t, sites[1], "POST", path, "["+body+"]"); !strings.Contains(got.body, "a temporary") {
+					t.Errorf("%s at %s gets %s", body, path, got.body)
+				}
+				run(t, sites[1], []step{scalar("SELECT count(*) FROM t", "integer", "1")})
+			}
+		}
+		run(t, sites[1], []step{
+			{"POST", "/db/execute", `[` + create + `"DELETE FROM t","DROP TABLE t"]`, 200, `{"results":[{},`},
+			scalar("SELECT count(*) FROM t", "integer", "1"),
+		})
+	})
+}
+
 // The members of a JSON object have no order, so a retry may name its arguments in another one.
 func TestKeyWithNamedArguments(t *testing.T) {
 	t.Parallel()

@@ -1,6 +1,8 @@
 package policy
 
 import (
+	"strings"
+
 	"github.com/rsqld/rsqld/db/internal/engine/model"
 	"github.com/rsqld/rsqld/db/sqlite"
 	"github.com/rsqld/rsqld/db/sqltext"
@@ -20,19 +22,20 @@ func (p *Preparer) CheckHiding() error {
 		kind, name := row.ColumnText(0), sqltext.QuoteName(row.ColumnText(1))
 		return model.NotSupported(
 			"a temporary "+kind+" that still hides the real "+name+" at the end of its transaction or request",
-			"it would end there, and later statements would use the real one; give it another name, or drop it first")
+			"later statements would use the real one, so all was rolled back; repeat it with another name, or with "+
+				"DROP "+strings.ToUpper(kind)+" temp."+name+" before its end")
 	})
 }
 
-// isTemporary reports whether a CREATE asks for a temporary object.
-func isTemporary(h sqltext.Head) bool {
+// IsTemporary reports whether a CREATE asks for a temporary object.
+func IsTemporary(h sqltext.Head) bool {
 	return h.Modifier.Is("temp", "temporary") || sqltext.FoldName(h.Schema) == model.TemporarySchema
 }
 
 // NeedsLeaderChecks reports whether CheckDefinedNames or CheckHiding could refuse a script with this text.
 func NeedsLeaderChecks(text string) bool {
 	for statement := range sqltext.Statements(text) {
-		if isTemporary(sqltext.ParseHead(statement)) || probesOf(statement) != nil {
+		if IsTemporary(sqltext.ParseHead(statement)) || probesOf(statement) != nil {
 			return true
 		}
 	}
