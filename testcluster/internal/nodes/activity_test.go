@@ -204,11 +204,14 @@ func TestTopExplainsNoGarbledText(t *testing.T) {
 	withCluster(t, whole.Options{Nodes: 1}, func(t *testing.T, c *cluster) {
 		conn := c.open(0)
 		mustRun(t, conn, "create table job(id integer primary key, state); create table s(a, b, c, d)")
+		mustRun(t, conn, "create table doc(id integer primary key, d); create index k on doc(d ->> 'k')")
 		mustRun(t, conn, "pragma quoted_strings=on")
 		for sql, want := range map[string]string{
 			`update "job" set "state" = 1 where "id" = 7`:              "no plan: words in double quotes are hidden",
 			`delete from "job" where "job"."id" = 7`:                   "SEARCH job USING INTEGER PRIMARY KEY",
 			"insert into s select id, 0, 1, 'x' from job":              "SCAN job",
+			"select d from doc where d ->> 'k' = 'a'":                  `whether it uses the index "k"`,
+			"select id from doc where id = 7":                          "SEARCH doc USING INTEGER PRIMARY KEY",
 			"select state from job order by 1":                         "USE TEMP B-TREE FOR ORDER BY",
 			"insert into s values(1, 2, 3, (select max(id) from job))": "no plan: its VALUES are shortened",
 		} {

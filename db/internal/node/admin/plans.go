@@ -112,6 +112,37 @@ func garbling(statement string) string {
 	return ""
 }
 
+// indexesForValues selects the partial indexes, and those on expressions. Their use depends on the values in a text.
+const indexesForValues = `
+SELECT t.name AS owner, i.name AS name FROM sqlite_schema t, pragma_index_list(t.name) i
+WHERE t.type = 'table' AND (i.partial OR EXISTS (SELECT 1 FROM pragma_index_info(i.name) WHERE cid = -2))`
+
+// hiddenIndex returns why the original of a normalized statement may have used an index that its plan lacks, or an
+// empty string.
+func (c *caller) hiddenIndex(ctx context.Context, database, statement string) string {
+	type index struct {
+		Table string `column:"owner"`
+		Name  string `column:"name"`
+	}
+	if len(sqltext.Parameters(statement)) == 0 {
+		return ""
+	}
+	indexes, err := readRows[index](ctx, c, database, indexesForValues)
+	if err != nil {
+		return fmt.Sprintf("the indexes cannot be read (%v)", err)
+	}
+	s := sqltext.NewScanner(statement)
+	for t := s.Next(); t.Kind != sqltext.End; t = s.Next() {
+		name, _ := t.Name()
+		if i := slices.IndexFunc(indexes, func(x index) bool { return strings.EqualFold(x.Table, name) }); i >= 0 {
+			return "its hidden values decide whether it uses the index " + sqltext.QuoteName(indexes[i].Name)
+		}
+	}
+	return ""
+}
+
+func noPlan(why string) string { return "no plan: " + why + "; use EXPLAIN QUERY PLAN on the original" }
+
 // planOf returns the plan of a normalized text with a step in each line, or why it has none.
 func (c *caller) planOf(ctx context.Context, database, text string) string {
 	if len(text) > metric.MaxStatementBytes-utf8.UTFMax {
@@ -128,12 +159,18 @@ func (c *caller) planOf(ctx context.Context, database, text string) string {
 			continue
 		}
 		if why := garbling(statement); why != "" {
-			lines = append(lines, "no plan: "+why+"; use EXPLAIN QUERY PLAN on the original")
+			lines = append(lines, noPlan(why))
 			continue
 		}
 		steps, err := readRows[step](ctx, c, database, "EXPLAIN QUERY PLAN "+statement)
 		if err != nil {
 			lines = append(lines, fmt.Sprintf("no plan for the text without its values (%v)", err))
+		}
+		if slices.ContainsFunc(steps, func(s step) bool { return remarkOn(s.Detail) != "" }) {
+			if why := c.hiddenIndex(ctx, database, statement); why != "" {
+				lines = append(lines, noPlan(why))
+				continue
+			}
 		}
 		depth := make(map[int]int)
 		for _, s := range steps {
