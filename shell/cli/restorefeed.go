@@ -18,8 +18,8 @@ var errRunningFeed = errors.New("nothing was changed, because consumers with the
 	"reset; or run `rsqld set " + keepChanges + "=off` first, after which all consumers must copy their tables again")
 
 // holdFeed changes the settings of saved so that a restore into another cluster does not turn the change feed on, and
-// returns a note for the operator, or "". keep is the setting in the backup, which saved lacks if it has only some
-// databases.
+// no restore changes a running one. It returns a note for the operator, or "". keep is the setting in the backup, which
+// saved lacks if it has only some databases.
 //
 // The log of that cluster uses the indexes of the saved one again, and no node can tell from which of the two a
 // consumer has its position. With the feed on, a consumer that returns late would skip changes without an error. To
@@ -29,10 +29,14 @@ func holdFeed(saved *restore.Inventory, keep string, present restore.Inventory, 
 	isOn := func(keep string) bool { return cmp.Or(keep, "off") != "off" }
 	const reset = "consumers would skip changes here with their positions in the cluster of the backup: " +
 		"make them copy their tables again"
+	isRunning := isOn(present.Settings[keepChanges])
+	if isRunning { // a shorter time would delete changes that the consumers have not read
+		delete(saved.Settings, keepChanges)
+	}
 	switch {
 	case saved.Cluster == present.Cluster || !isOn(keep):
 		return "", nil
-	case !isOn(present.Settings[keepChanges]):
+	case !isRunning:
 		delete(saved.Settings, keepChanges)
 		return fmt.Sprintf("the change feed is off after this restore, because %s, and then run `rsqld set %s=%s`",
 			reset, keepChanges, keep), nil

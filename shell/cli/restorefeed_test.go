@@ -47,11 +47,11 @@ func TestRestoreIntoNewClusterHoldsFeed(t *testing.T) {
 		}
 
 		// Later restores do not stop the consumers that the cluster has got since.
-		restored.must("set changes.keep=1h")
+		restored.must("set changes.keep=3h")
 		_, said := restored.must(restore)
 		mustContain(t, said, "the change feed stays on")
 		status, _ := restored.must("sql -c .status")
-		mustContain(t, status, "changes.keep|1h")
+		mustContain(t, status, "changes.keep|3h")
 	}
 
 	old.must("set changes.keep=off")
