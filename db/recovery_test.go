@@ -316,6 +316,9 @@ func TestDialledRestoredClusterIsReady(t *testing.T) {
 			t.Fatal(err)
 		}
 		n := openUnitWith(t, config)
+		if err := n.AwaitStart(t.Context()); err != nil { // Open does not wait for the election
+			t.Fatal(err)
+		}
 		n.noteForeignPeer(&net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 4002})
 		if err := n.Ready(t.Context(), time.Minute); (err == nil) != isRestored {
 			t.Errorf("restored: %t, and the readiness is %v", isRestored, err)

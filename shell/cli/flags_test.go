@@ -131,7 +131,7 @@ func TestMistakes(t *testing.T) {
 		"nodes x":                         "unexpected argument \"x\"",
 		"--set x":                         "rsqld: --set \"x\" is not of the form KEY=VALUE\n",
 		"--http 80":                       "is neither HOST:PORT nor off",
-		"demo x":                          "rsqld demo: \"x\" is neither a number of nodes nor a file; SQL is read from standard input\n",
+		"demo x":                          "rsqld demo: \"x\" is neither a number of nodes nor a file; SQL is read from standard input, and a program follows --\n",
 		"demo 0":                          "a demo has 1 to 9 nodes",
 		"demo 8 --learners 2":             "a demo has 1 to 9 nodes including learners, not 8 and 2",
 		"bench --clients 0":               "--clients 0 is not from 1 to 1000",

@@ -95,7 +95,7 @@ func TestDemoProgramEnds(t *testing.T) {
 		{"1 -- ./no-such-program", "no such file", 127},
 		{"1 --", "no program follows --", 2},
 		{"1 npm test", "put -- before a program", 2},
-		{"doc.go doc.go -- true", "a demo has one file", 2},
+		{Binary + " " + Binary + " -- true", "a demo has one file", 2},
 		{"pytest", "a program follows --", 2},
 	} {
 		out, code := Run(t, "", append([]string{"demo"}, strings.Fields(test.args)...)...)
