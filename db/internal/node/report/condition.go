@@ -86,9 +86,8 @@ func (rp *Reporter) Findings() (found []control.Warning) {
 	for _, b := range rp.stores.Blockers() {
 		text := fmt.Sprintf("other writers have failed because the session %s has held the database %s for %v",
 			b.Session, b.Database, b.Held.Round(time.Second))
-		add(survey.Blocked, text,
-			fmt.Sprintf("`rsqld sessions` shows its statement: wait for its end, or roll it back with `rsqld cancel %s`",
-				b.Session))
+		add(survey.Blocked, text, "`rsqld sessions` shows its statement: wait for its end, "+
+			"or roll it back with `rsqld cancel "+b.Session+"`")
 	}
 	for _, repeat := range rp.catchUps.Repeats() {
 		if rp.endpoint.Connected(repeat.Peer) { // a larger log does not help a member that is down
