@@ -88,13 +88,14 @@ func TestShell(t *testing.T) {
 	})
 }
 
-// administerDatabases uses the commands for named databases. The table t of default contains 7.
+// administerDatabases uses the commands for named databases. The table t of default contains 7, and
+// default has one user.
 func (n *node) administerDatabases(t *testing.T) {
 	n.Run(t, "database", "create", shop, "--max-size", "2MB")
 	n.Run(t, "database", "create", "blog")
 	n.Run(t, "database", "limit", "blog", "3MB")
 	token := strings.TrimSpace(n.Run(t, "user", "add", "clerk", "--database", shop))
-	n.checkDatabaseList(t, "blog,3145728,0,", "default,,0,", "shop,2097152,1,")
+	n.checkDatabaseList(t, "blog,3145728,0,", "default,,1,", "shop,2097152,1,")
 	_, err := n.tryAs(token, "sql", "-c", "CREATE TABLE t(a); INSERT INTO t VALUES (8)")
 	check(t, err)
 	n.in(shop).Run(t, "backup", "shop.sqlite")
@@ -106,7 +107,7 @@ func (n *node) administerDatabases(t *testing.T) {
 	n.expect(t, ".use blog\nSELECT a FROM t", "8")
 	n.expect(t, "SELECT a FROM t", "7")
 	n.Run(t, "database", "drop", shop, "--yes")
-	n.checkDatabaseList(t, "blog,3145728,0,", "default,,0,")
+	n.checkDatabaseList(t, "blog,3145728,0,", "default,,1,")
 }
 
 // administerAll uses the commands for the whole cluster. The table t contains 7 in default, and 8 in blog.
