@@ -94,8 +94,10 @@ func (c census) query(ctx context.Context, to string) (*joinpb.JoinAnswer, error
 	request := &joinpb.JoinRequest{Version: firstVersion, Purpose: joinpb.JoinRequest_PURPOSE_QUERY, Address: c.self}
 	for {
 		answer, err := c.send(ctx, to, request)
-		if errors.Is(err, transport.ErrRefused) && task.Sleep(ctx, joinRetry) {
-			continue // a node refuses connections for a moment when it becomes a member
+		// A node that becomes a member ends its connections, and refuses new ones for a moment.
+		isBetween := errors.Is(err, transport.ErrLost) || errors.Is(err, transport.ErrRefused)
+		if isBetween && task.Sleep(ctx, joinRetry) {
+			continue
 		}
 		if err == nil && answer.Error != "" {
 			return nil, fmt.Errorf("%s answers: %s", to, answer.Error)

@@ -4,8 +4,10 @@ import (
 	"context"
 	"net/netip"
 	"testing"
+	"testing/synctest"
 
 	"github.com/rsqld/rsqld/db/internal/node/address"
+	"github.com/rsqld/rsqld/transport"
 	"github.com/rsqld/rsqld/transport/wire/joinpb"
 )
 
@@ -37,4 +39,22 @@ func TestNamesOnLoopback(t *testing.T) {
 			t.Errorf("%s takes db1:4001 for itself: %t", self, isOwn)
 		}
 	}
+}
+
+// A node that is asked while it becomes a member counts as one, and not as silent.
+func TestNodeBecomesMemberWhileAsked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		failures := []error{transport.ErrLost, transport.ErrRefused}
+		c := census{send: func(context.Context, string, *joinpb.JoinRequest) (*joinpb.JoinAnswer, error) {
+			if len(failures) == 0 {
+				return &joinpb.JoinAnswer{Cluster: []byte{1}}, nil
+			}
+			failure := failures[0]
+			failures = failures[1:]
+			return nil, failure
+		}}
+		if r := c.ask(t.Context(), "127.0.0.1:7400")[0]; !r.isMember() {
+			t.Errorf("the reply is %+v", r)
+		}
+	})
 }
