@@ -153,6 +153,11 @@ function fly(a, b, kind, time) {
   return dot.animate([{ transform: place(a) }, { transform: place(b) }], { duration: Math.max(time, 1), easing: "ease-in-out" }).finished.finally(() => dot.remove());
 }
 
+/** pulse shows that a node has applied a write. */
+function pulse(id) {
+  if (!calm.matches) nodes.get(id)?.disc.animate([{ strokeWidth: "9px" }, {}], { duration: 500 });
+}
+
 /** exchange shows a sampled append and its acknowledgement. */
 async function exchange(from, to, id) {
   if (!to || flying.has(id)) return;
@@ -184,8 +189,7 @@ export function trace(path, state) {
       later(started, () => fly(places[path.leader], places[m.node], "append", slow(stored - started)));
       later(stored, () => fly(places[m.node], places[path.leader], "ack", slow(m.at - stored)));
     }
-    if (m.what === "applied" && !calm.matches)
-      later(m.at, () => nodes.get(m.node)?.disc.animate([{ strokeWidth: "9px" }, {}], { duration: 500 }));
+    if (m.what === "applied") later(m.at, () => pulse(m.node));
   }
 }
 
