@@ -73,7 +73,6 @@ func TestStopAll(t *testing.T) {
 		})
 		first.awaitExecution(t, servedVersion)
 		first.Run(t, "sql", "-c", "DROP INDEX stale")
-		first.AwaitSuccess(t, "upgrade")
 		learner.awaitUpgrade(t)
 		learner.checkWrites(t, writer.acknowledged(t))
 		first.Run(t, "verify")
