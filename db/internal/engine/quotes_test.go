@@ -191,6 +191,22 @@ func TestMisspelledDefinitions(t *testing.T) {
 	l.must(e, `create view x as select "gone" from note`)
 }
 
+// A result of a trigger's query gives no name to the other clauses of that query.
+func TestDefinitionWithForgottenNew(t *testing.T) {
+	t.Parallel()
+	e, l := withQuotedSchema(t, model.NewestVersion)
+	for _, statement := range []string{
+		`insert into log select new.body where "body" is not null`,
+		`delete from log where exists (select new.id, new.body where "body" is not null)`,
+	} {
+		for _, err := range l.refusalsOf(e, "create trigger x after insert on note begin "+statement+"; end") {
+			if !strings.Contains(fmt.Sprint(err), `no such column: "body"`) {
+				t.Errorf("%s: %v", statement, err)
+			}
+		}
+	}
+}
+
 // A follower rehearses what its leader has permitted.
 func TestFollowerDecidesNothing(t *testing.T) {
 	t.Parallel()
@@ -227,6 +243,7 @@ func TestDefinitionsWithIntendedStrings(t *testing.T) {
 		`create trigger x after insert on note begin insert into log
 			with r as (select new."body", max(1, new.id), new.kind) select "body" || "kind" from r; end`,
 		`create trigger x after insert on note begin select "id" from (select distinct "old".id from note "old"); end`,
+		`create trigger x after insert on note begin select "body" from (select new.body collate nocase); end`,
 		`alter table note add x check ("oid" is not 0)`,
 		`create view x as select "a" from later; create table later(a)`,
 		`create virtual table x using fts5(a, tokenize="porter")`,

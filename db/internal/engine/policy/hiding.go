@@ -8,10 +8,10 @@ import (
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
-// CheckHiding refuses the end of a transaction or a request while a temporary table or view hides a real one. In SQLite
-// the temporary one would last, so the later statements that are meant for it would reach the real one here. Only the
-// leader checks, before there is an entry.
-func (p *Preparer) CheckHiding() error {
+// CheckHiding refuses the end of a unit, which is a transaction or an atomic request, while a temporary table or view
+// hides a real one. In SQLite the temporary one would last, so the later statements that are meant for it would reach
+// the real one here. Only the leader checks, before there is an entry.
+func (p *Preparer) CheckHiding(unit string) error {
 	if !p.Conn.HasTemporary() {
 		return nil
 	}
@@ -21,9 +21,9 @@ func (p *Preparer) CheckHiding() error {
 	return p.QueryDefinitions(sql, func(row *sqlite.Stmt) error {
 		kind, name := row.ColumnText(0), sqltext.QuoteName(row.ColumnText(1))
 		return model.NotSupported(
-			"a temporary "+kind+" that still hides the real "+name+" at the end of its transaction or request",
-			"later statements would use the real one, so all was rolled back; repeat it with another name, or with "+
-				"DROP "+strings.ToUpper(kind)+" temp."+name+" before its end")
+			"a temporary "+kind+" that still hides the real "+name+" at the end of its "+unit,
+			"later statements would use the real one, so the "+unit+" was rolled back; repeat it with another name, "+
+				"or with DROP "+strings.ToUpper(kind)+" temp."+name+" before its end")
 	})
 }
 
