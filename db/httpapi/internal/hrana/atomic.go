@@ -82,6 +82,9 @@ func (r *run) atomic(ctx context.Context, begin, commit int) (ended bool, err er
 			// see the counters of this attempt.
 			return false, r.stream.conn.SetState(before)
 		}
+		for _, s := range request.Statements {
+			r.temporaries.Add(s.SQL, true)
+		}
 		step := sent[min(failed.Statement, len(sent)-1)]
 		return true, errors.Join(r.failAt(begin, step, failureOf(err)), r.endFailed(step, commit, failed.Applied))
 	}

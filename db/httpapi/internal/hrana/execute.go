@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/rsqld/rsqld/db/driver"
+	"github.com/rsqld/rsqld/db/httpapi/internal/stateless"
 	"github.com/rsqld/rsqld/db/sqltext"
 )
 
@@ -40,6 +41,8 @@ type run struct {
 	failed *failure
 	// singly is the last step of a transaction that is executed step by step, because its atomic request has failed.
 	singly int
+	// temporaries belongs to the whole HTTP request.
+	temporaries stateless.Temporaries
 }
 
 // runStep is a step with its text.
@@ -66,6 +69,7 @@ func (r *run) execute(ctx context.Context) error {
 			r.stream.tx.isToldOpen = false
 		}
 		r.stream.askForIndex(ctx, s.sql)
+		r.temporaries.Add(s.sql, r.stream.conn.Transaction() == driver.TxOpen)
 		answered, err := r.answerEnded(ctx, i)
 		if err != nil {
 			return err
@@ -73,7 +77,9 @@ func (r *run) execute(ctx context.Context) error {
 		if answered {
 			continue
 		}
-		if i > r.singly && r.mayBegin() {
+		if r.temporaries.IsLost() && !sqltext.First(s.sql).Is("rollback", "pragma") { // clients clean up with these
+			s.failure = temporaryFailure
+		} else if i > r.singly && r.mayBegin() {
 			if commit, ok := r.transactionAt(i); ok {
 				hasEnded, err := r.atomic(ctx, i, commit)
 				if err != nil {
@@ -92,6 +98,9 @@ func (r *run) execute(ctx context.Context) error {
 	}
 	return context.Cause(ctx)
 }
+
+var temporaryFailure = &failure{Code: "SQLITE_ABORT", Message: "the statement was not executed, because an earlier " +
+	"error has left this request without its temporary object, so it could use a real one of that name"}
 
 // mayBegin reports whether the next step can begin a transaction.
 func (r *run) mayBegin() bool { return !r.undone && !r.stream.inTransaction() }
@@ -244,6 +253,7 @@ func (r *run) result(i int, results *driver.Results) error {
 func (r *run) fail(i int, f *failure) error {
 	r.outcomes[i], r.failed = stepFailed, f
 	r.stream.noteFailure(f)
+	r.temporaries.Fail(f.Code == classCodes[driver.ClassDenied], r.stream.conn.Transaction() == driver.TxOpen)
 	return r.out.fail(i, f)
 }
 

@@ -146,9 +146,22 @@ func TestTemporaryTableUncoversNothing(t *testing.T) {
 				run(t, sites[1], []step{scalar("SELECT count(*) FROM t", "integer", "1")})
 			}
 		}
+		for _, body := range []string{
+			`["CREATE TEMP TABLE t(x UNIQUE); INSERT INTO t VALUES(1),(1)","DELETE FROM t"]`,
+			`["BEGIN","CREATE TEMP TABLE t AS SELECT * FROM none","DELETE FROM t","COMMIT"]`,
+		} {
+			run(t, sites[1], []step{
+				{"POST", "/db/execute", body, 200, `{"results":[{`},
+				scalar("SELECT count(*) FROM t", "integer", "1"),
+			})
+		}
 		run(t, sites[1], []step{
 			{"POST", "/db/execute", `[` + create + `"DELETE FROM t","DROP TABLE t"]`, 200, `{"results":[{},`},
 			scalar("SELECT count(*) FROM t", "integer", "1"),
+			// Other errors stop nothing.
+			{"POST", "/db/request", `["BEGIN","CREATE TEMP TABLE s(x)","wrong","COMMIT","wrong","DELETE FROM t"]`,
+				200, `{"results":[{`},
+			scalar("SELECT count(*) FROM t", "integer", "0"),
 		})
 	})
 }
