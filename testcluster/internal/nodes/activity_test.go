@@ -205,6 +205,8 @@ func TestTopExplainsNoGarbledText(t *testing.T) {
 		conn := c.open(0)
 		mustRun(t, conn, "create table job(id integer primary key, state); create table s(a, b, c, d)")
 		mustRun(t, conn, "create table doc(id integer primary key, d); create index k on doc(d ->> 'k')")
+		mustRun(t, conn, "create view docs as select * from doc; create table usr(email, name, gone, kind)")
+		mustRun(t, conn, "create index u on usr(email) where gone is null; create index a on usr(name) where kind = 1")
 		mustRun(t, conn, "pragma quoted_strings=on")
 		for sql, want := range map[string]string{
 			`update "job" set "state" = 1 where "id" = 7`:              "no plan: words in double quotes are hidden",
@@ -212,6 +214,11 @@ func TestTopExplainsNoGarbledText(t *testing.T) {
 			"insert into s select id, 0, 1, 'x' from job":              "SCAN job",
 			"select d from doc where d ->> 'k' = 'a'":                  `whether it uses the index "k"`,
 			"select id from doc where id = 7":                          "SEARCH doc USING INTEGER PRIMARY KEY",
+			"select * from docs where d ->> 'k' = 'a'":                 `whether it uses the index "k"`,
+			"select name from usr where kind = 1 and name = 'a'":       `whether it uses the index "a"`,
+			"select email from usr order by name limit 3":              "SCAN usr",
+			"select gone from usr where name = 'a'":                    "SCAN usr",
+			"select a from s join doc on id = a where b = 1":           "SCAN s",
 			"select state from job order by 1":                         "USE TEMP B-TREE FOR ORDER BY",
 			"insert into s values(1, 2, 3, (select max(id) from job))": "no plan: its VALUES are shortened",
 		} {

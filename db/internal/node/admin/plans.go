@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/rsqld/rsqld/db/internal/engine/model"
@@ -46,8 +47,14 @@ func (c *caller) plans(ctx context.Context, _ raft.Term, args []string) (*sessio
 	list := sumOverNodes(top)
 	list = list[:min(len(list), maxPlans)]
 	databases := map[string]bool{c.session.Database().Name: true}
+	indexes := make(map[string]indexReader)
 	for i, s := range list {
-		list[i].Plan, databases[s.Database] = c.planOf(ctx, s.Database, s.Statement), true
+		if indexes[s.Database] == nil {
+			indexes[s.Database] = sync.OnceValues(func() ([]indexColumn, error) {
+				return readRows[indexColumn](ctx, c, s.Database, indexesForValues)
+			})
+		}
+		list[i].Plan, databases[s.Database] = c.planOf(ctx, s.Database, s.Statement, indexes[s.Database]), true
 	}
 	for _, database := range slices.Sorted(maps.Keys(databases)) {
 		list = append(list, c.unindexedKeys(ctx, database)...)
@@ -112,30 +119,61 @@ func garbling(statement string) string {
 	return ""
 }
 
-// indexesForValues selects the partial indexes, and those on expressions. Their use depends on the values in a text.
+// indexesForValues selects the partial indexes, and those on expressions, once for each column of their table.
 const indexesForValues = `
-SELECT t.name AS owner, i.name AS name FROM sqlite_schema t, pragma_index_list(t.name) i
+SELECT t.name AS owner, i.name AS name, c.name AS field,
+	(SELECT sql FROM sqlite_schema WHERE type = 'index' AND name = i.name) AS definition
+FROM sqlite_schema t, pragma_index_list(t.name) i, pragma_table_xinfo(t.name) c
 WHERE t.type = 'table' AND (i.partial OR EXISTS (SELECT 1 FROM pragma_index_info(i.name) WHERE cid = -2))`
 
-// hiddenIndex returns why the original of a normalized statement may have used an index that its plan lacks, or an
-// empty string.
-func (c *caller) hiddenIndex(ctx context.Context, database, statement string) string {
-	type index struct {
-		Table string `column:"owner"`
-		Name  string `column:"name"`
+type indexColumn struct {
+	Table      string `column:"owner"`
+	Name       string `column:"name"`
+	Column     string `column:"field"`
+	Definition string `column:"definition"`
+}
+
+// indexReader returns the rows of indexesForValues for one database.
+type indexReader func() ([]indexColumn, error)
+
+// needsValue reports whether the key or the condition of the index has both the column and a value. A statement must
+// repeat that value to use the index.
+func (x indexColumn) needsValue() bool {
+	s := sqltext.NewScanner(x.Definition)
+	hasColumn, hasValue := false, false
+	for t := s.Next(); t.Kind != sqltext.End && !(hasColumn && hasValue); t = s.Next() {
+		switch name, _ := t.Name(); {
+		case t.Is("where"):
+			hasColumn, hasValue = false, false
+		case t.Kind == sqltext.String, t.Kind == sqltext.Number, t.Kind == sqltext.Blob:
+			hasValue = true
+		case strings.EqualFold(name, x.Column):
+			hasColumn = true
+		}
 	}
-	if len(sqltext.Parameters(statement)) == 0 {
+	return hasColumn && hasValue
+}
+
+// hiddenIndex returns why the original of a normalized statement may have avoided the slow steps of its plan, or an
+// empty string.
+func hiddenIndex(statement string, slow []string, indexes indexReader) string {
+	if len(slow) == 0 || len(sqltext.Parameters(statement)) == 0 {
 		return ""
 	}
-	indexes, err := readRows[index](ctx, c, database, indexesForValues)
+	list, err := indexes()
 	if err != nil {
 		return fmt.Sprintf("the indexes cannot be read (%v)", err)
 	}
-	s := sqltext.NewScanner(statement)
+	// Only the steps name the table of a view, and only the statement names a table that has an alias.
+	s := sqltext.NewScanner(statement + "\n" + strings.Join(slow, "\n"))
+	names := make(map[string]bool)
 	for t := s.Next(); t.Kind != sqltext.End; t = s.Next() {
 		name, _ := t.Name()
-		if i := slices.IndexFunc(indexes, func(x index) bool { return strings.EqualFold(x.Table, name) }); i >= 0 {
-			return "its hidden values decide whether it uses the index " + sqltext.QuoteName(indexes[i].Name)
+		names[sqltext.FoldName(name)] = true
+	}
+	for _, x := range list {
+		if names[sqltext.FoldName(x.Table)] && names[sqltext.FoldName(x.Column)] && x.needsValue() {
+			return "its hidden values decide whether it uses the index " + sqltext.QuoteName(x.Name)
 		}
 	}
 	return ""
@@ -144,7 +182,7 @@ func (c *caller) hiddenIndex(ctx context.Context, database, statement string) st
 func noPlan(why string) string { return "no plan: " + why + "; use EXPLAIN QUERY PLAN on the original" }
 
 // planOf returns the plan of a normalized text with a step in each line, or why it has none.
-func (c *caller) planOf(ctx context.Context, database, text string) string {
+func (c *caller) planOf(ctx context.Context, database, text string, indexes indexReader) string {
 	if len(text) > metric.MaxStatementBytes-utf8.UTFMax {
 		return "no plan: the text is cut"
 	}
@@ -166,11 +204,15 @@ func (c *caller) planOf(ctx context.Context, database, text string) string {
 		if err != nil {
 			lines = append(lines, fmt.Sprintf("no plan for the text without its values (%v)", err))
 		}
-		if slices.ContainsFunc(steps, func(s step) bool { return remarkOn(s.Detail) != "" }) {
-			if why := c.hiddenIndex(ctx, database, statement); why != "" {
-				lines = append(lines, noPlan(why))
-				continue
+		var slow []string
+		for _, s := range steps {
+			if remarkOn(s.Detail) != "" {
+				slow = append(slow, s.Detail)
 			}
+		}
+		if why := hiddenIndex(statement, slow, indexes); why != "" {
+			lines = append(lines, noPlan(why))
+			continue
 		}
 		depth := make(map[int]int)
 		for _, s := range steps {
