@@ -1,7 +1,7 @@
 "use strict";
 // TypeORM opens a session for each call. Admission decides when such a session may begin its work.
 const { AsyncLocalStorage } = require("node:async_hooks");
-const { unsupported } = require("./errors.js");
+const { failure, unsupported } = require("./errors.js");
 
 /** @import { Session } from "./session.js" */
 /** @typedef {{session: Session, outer?: Caller}} Caller A transaction, and the one whose code has begun it. */
@@ -10,10 +10,12 @@ const { unsupported } = require("./errors.js");
 const PLACES = 64;
 /** After how many idle milliseconds a transaction gives up its place, and a write stops waiting for it. */
 const IDLE_PLACE = 1000, IDLE_CALLER = 5000;
+/** Shorter pauses may add up to this many times as much, which lets a write wait as long as at a server by default. */
+const PAUSES = 6;
 
 /**
  * untilIdle resolves to false when the work of a session ends, and to true if it is idle for some time before that.
- * Shorter pauses count a third, or a timer that uses a waiting transaction would keep it busy for ever.
+ * Shorter pauses add up, or a timer that uses a waiting transaction would keep it busy for ever.
  * @param {Session} session @param {number} limit @returns {Promise<boolean>}
  */
 function untilIdle(session, limit) {
@@ -21,7 +23,7 @@ function untilIdle(session, limit) {
   return new Promise((resolve) => {
     let timer = setTimeout(check, limit);
     function check() {
-      const { last, total } = session.idle, remaining = Math.min(limit - last, 3 * limit - (total - before));
+      const { last, total } = session.idle, remaining = Math.min(limit - last, PAUSES * limit - (total - before));
       if (remaining <= 0) resolve(true);
       else timer = setTimeout(check, remaining);
     }
@@ -58,6 +60,8 @@ class Admission {
   #callers = new AsyncLocalStorage();
   /** The end of the writes that have waited for their callers. @type {Promise<unknown>} */
   #backlog = Promise.resolve();
+  /** The middle of the last time in which one of them has waited in vain for the write lock. */
+  #lockedOut = -Infinity;
 
   /** noteTransaction marks the code that follows as a part of the session's transaction. @param {Session} session */
   noteTransaction(session) {
@@ -85,10 +89,19 @@ class Admission {
       }
     }
     // The writes that have waited keep their order, and precede all later ones. Otherwise an old value could win.
-    const earlier = this.#backlog;
-    if (hasWaited) this.#backlog = earlier.then(() => untilIdle(session, IDLE_PLACE));
+    const earlier = this.#backlog, since = performance.now();
+    if (hasWaited) this.#backlog = earlier.then(() => this.#turnOf(session));
     await earlier;
+    // A write that has shared most of such a wait fails with it, or the time limits would add up.
+    if (since < this.#lockedOut) throw failure("SQLITE_BUSY", "database is locked: this statement was not executed");
     return this.#writers.enter(session);
+  }
+
+  /** @param {Session} session */
+  async #turnOf(session) {
+    const start = performance.now();
+    await untilIdle(session, IDLE_PLACE);
+    if (session.wasLockedOut) this.#lockedOut = (start + performance.now()) / 2;
   }
 }
 

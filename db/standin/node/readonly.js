@@ -1,5 +1,6 @@
 "use strict";
 const { failure } = require("./errors.js");
+const { follow } = require("./syntax.js");
 
 /** @import { Call } from "./session.js" */
 /** @import { Result } from "./stream.js" */
@@ -12,8 +13,8 @@ const REMEMBERED_TEXTS = 1000;
 class ReadOnly {
   /** The texts of which the server has said that they do not write. @type {Set<string>} */
   #reads = new Set();
-  /** The savepoints of a transaction that the first of them has begun. @type {(string | undefined)[]} */
-  #savepoints = [];
+  /** The levels of the transaction, as the program sees them. @type {(string | undefined)[]} */
+  #levels = [];
   #send;
 
   /** @param {Send} send */
@@ -33,20 +34,16 @@ class ReadOnly {
 
   /** @type {Send} */
   async #statement(call, isOpen) {
-    const { verb, name } = call.parts.length === 1 ? call.parts[0] : { verb: "", name: "" };
+    const part = call.parts.length === 1 ? call.parts[0] : { sql: "", verb: "" }, { verb } = part;
     const instead = (/** @type {string} */ sql) => this.#send({ ...call, stmt: { sql } }, isOpen);
-    if (!isOpen) this.#savepoints = [];
+    if (!isOpen) this.#levels = [];
+    const staysOpen = follow(this.#levels, part);
     if (verb === "begin") return instead(BEGIN);
-    if (verb === "savepoint" && (!isOpen || this.#savepoints.length > 0)) {
-      const begun = isOpen ? {} : await instead(BEGIN);
-      if (begun.error) return begun;
-      this.#savepoints.push(name);
-      return this.#send(call, true);
+    if (verb === "savepoint" && !isOpen) {
+      const begun = await instead(BEGIN);
+      return begun.error ? begun : this.#send(call, true);
     }
-    const level = this.#savepoints.lastIndexOf(name);
-    if (verb === "release" && level === 0) return instead("COMMIT");
-    if (verb === "release" && level > 0) this.#savepoints.length = level;
-    if (verb === "rollback to" && level >= 0) this.#savepoints.length = level + 1;
+    if (verb === "release" && isOpen && !staysOpen) return instead("COMMIT");
 
     if (!this.#reads.has(call.stmt.sql)) {
       const { error, isReadOnly } = await this.#send({ type: "describe", stmt: call.stmt, parts: [] }, isOpen);

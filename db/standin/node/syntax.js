@@ -64,22 +64,27 @@ function split(sql, text) {
 }
 
 /**
- * leavesOpen reports whether a transaction would be open after the statements, if all of them succeeded.
- * @param {Part[]} parts @param {boolean} isOpen One is open before them. @param {string} [savepoint] It has begun that.
+ * follow applies a statement that succeeds to the levels of a transaction. The first level is the transaction itself.
+ * Each has the name of its savepoint, unless BEGIN has begun it.
+ * @param {(string | undefined)[]} levels @param {Part} part @returns {boolean} The transaction is open afterwards.
  */
-function leavesOpen(parts, isOpen, savepoint) {
-  // The transaction is the first level. It has the name of its savepoint, unless BEGIN has begun it.
-  const levels = isOpen ? [savepoint] : [];
-  for (const { verb, name } of parts) {
-    const level = levels.lastIndexOf(name);
-    if (verb === "begin" || verb === "savepoint") levels.push(name);
-    else if (verb === "commit" || verb === "rollback") levels.length = 0;
-    else if (verb === "release" && level >= 0) levels.length = level;
-    else if (verb === "rollback to" && level >= 0) levels.length = level + 1;
-  }
+function follow(levels, { verb, name }) {
+  const level = levels.lastIndexOf(name);
+  if (verb === "begin" || verb === "savepoint") levels.push(name);
+  else if (verb === "commit" || verb === "rollback") levels.length = 0;
+  else if (verb === "release" && level >= 0) levels.length = level;
+  else if (verb === "rollback to" && level >= 0) levels.length = level + 1;
+  return levels.length > 0;
+}
+
+/** leavesOpen reports whether statements would begin a transaction and not end it. @param {Part[]} parts */
+function leavesOpen(parts) {
+  const levels = /** @type {(string | undefined)[]} */ ([]);
+  for (const part of parts) follow(levels, part);
   return levels.length > 0;
 }
 
 exports.bare = bare;
+exports.follow = follow;
 exports.leavesOpen = leavesOpen;
 exports.split = split;

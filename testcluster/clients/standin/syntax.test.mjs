@@ -31,7 +31,7 @@ test("random scripts have the statements and the transaction that SQLite finds",
     }
     const script = executed.join(pick([";", ";;", "; ;"])) + pick(["", ";"]), parts = split(script, bare(script));
     assert.deepEqual(parts.map((part) => part.sql), executed);
-    assert.equal(leavesOpen(parts, false), db.isTransaction, script);
+    assert.equal(leavesOpen(parts), db.isTransaction, script);
     const cut = script.slice(0, state % (script.length + 1));
     assert.equal(bare(cut).length, cut.length);
     assert.ok(split(cut, bare(cut)).every((part) => cut.includes(part.sql)));

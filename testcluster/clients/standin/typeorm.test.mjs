@@ -2,9 +2,10 @@
 import assert from "node:assert/strict";
 import test, { describe } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { inspect } from "node:util";
 import { dataSource } from "@rsqld/sqlite3/typeorm";
 import { EntitySchema } from "typeorm";
-import { start } from "./helpers.mjs";
+import { outcome, start } from "./helpers.mjs";
 
 const { cluster, newURL } = await start(), beside = /write through the manager/;
 const item = new EntitySchema({ name: "item", columns: { n: { type: Number, primary: true } } });
@@ -53,6 +54,43 @@ describe("an awaited write beside a transaction fails, and is not sent", { concu
       await assert.rejects(work(db), beside);
       assert.deepEqual(await rows(), []);
     });
+  }
+
+  test("but an unawaited one outlasts a transaction that keeps working", async () => {
+    const { db, rows } = await open();
+    const [unawaited] = await db.transaction(async (tx) => {
+      const write = db.query(insert(0));
+      for (let n = 1; n <= 18; n++) await tx.query(insert(n)).then(() => sleep(1000));
+      return [write];
+    });
+    await unawaited;
+    assert.equal((await rows()).length, 19);
+  });
+
+  test("and those that have waited share one wait for another client's lock", async () => {
+    const url = newURL(), { db, rows } = await open({ url }), other = (await open({ url })).db.createQueryRunner();
+    const { promise: isLocked, resolve } = Promise.withResolvers();
+    const transaction = db.transaction(() => {
+      resolve(other.query("BEGIN IMMEDIATE").then(() => other.query("SELECT 1")));
+      const writes = [1, 2, 3].map((n) => outcome(db.query(insert(n))));
+      return isLocked.then(() => writes);
+    });
+    await isLocked;
+    const timer = setInterval(() => other.query("SELECT 1"), 500);
+    const outcomes = await Promise.all(await transaction).finally(() => clearInterval(timer));
+    await other.query("ROLLBACK");
+    assert.deepEqual(outcomes, Array(3).fill("SQLITE_BUSY"));
+    assert.deepEqual(await rows(), []);
+  });
+});
+
+test("a data source shows no token, and a copy of its options has the same database", async () => {
+  const url = newURL(), { db } = await open({ url }), token = new URL(url).searchParams.get("authToken");
+  await db.query(insert(1));
+  for (const source of [db, dataSource({ database: url }), dataSource({ url: cluster.url }).setOptions({ url })]) {
+    assert.ok(!inspect(source, { depth: 4 }).includes(token));
+    const copy = await dataSource({ ...source.options }).initialize();
+    assert.deepEqual(await copy.query("SELECT n FROM item"), [{ n: 1 }]);
   }
 });
 
