@@ -1,14 +1,18 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/url"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/rsqld/rsqld/db/driver"
@@ -22,6 +26,7 @@ type cluster struct {
 	token      string // of the clients
 	adminToken string // for profiles and metrics
 	nodes      [3]int // their process ids
+	addresses  [3]string
 }
 
 // findProgram returns the absolute path of the build of rsqld that a flag names.
@@ -45,8 +50,12 @@ func (c *cluster) startNode(h *host, name, program string, args ...string) (addr
 	if err != nil {
 		return "", 0, err
 	}
-	return address, p.PID(), h.await(name, func() error {
-		_, err := h.run(nil, program, "health", "--ready", "--addr", address, "--cred", c.credential)
+	return address, p.PID(), c.awaitReady(h, p, address)
+}
+
+func (c *cluster) awaitReady(h *host, node *process, address string) error {
+	return h.await(node.name, func() error {
+		_, err := h.run(nil, node.command.Path, "health", "--ready", "--addr", address, "--cred", c.credential)
 		return err
 	})
 }
@@ -67,6 +76,7 @@ func startCluster(h *host, name, program string) (*cluster, error) {
 		if err != nil {
 			return nil, err
 		}
+		c.addresses[i] = address
 		if c.nodes[i] = pid; i == 0 {
 			c.leader = address
 		}
@@ -126,6 +136,45 @@ func (c *cluster) check() error {
 		return fmt.Errorf("the first node is %v among %v voters, and not the leader of three: is the machine idle?", status["role"], status["voters"])
 	}
 	return nil
+}
+
+// checkpoint restarts one node after the other, and makes the first one the leader again. A node moves SQLite's
+// write-ahead log to the database when it stops, whereas PRAGMA wal_checkpoint has no effect.
+func (c *cluster) checkpoint(h *host) error {
+	for i, pid := range slices.Backward(c.nodes[:]) {
+		node, err := h.restart(pid)
+		if err != nil {
+			return err
+		}
+		c.nodes[i] = node.PID()
+		if err := c.awaitReady(h, node, c.addresses[i]); err != nil {
+			return err
+		}
+	}
+	err := h.await("the first node of "+c.title+" to lead", func() error {
+		if c.check() == nil {
+			return nil
+		}
+		_, err := c.control("transfer", "1")
+		return cmp.Or(err, c.check())
+	})
+	if err != nil {
+		return err
+	}
+	return checkShortLog(filepath.Dir(c.credential))
+}
+
+// checkShortLog returns an error if SQLite's write-ahead log in a data directory is long enough to hold a table.
+func checkShortLog(data string) error {
+	logs, err := fs.Glob(os.DirFS(data), "db/*/main.sqlite-wal")
+	if err != nil || len(logs) != 1 {
+		return errors.Join(err, fmt.Errorf("%s has the write-ahead logs %q, and not exactly one", data, logs))
+	}
+	info, err := os.Stat(filepath.Join(data, logs[0]))
+	if err == nil && info.Size() > 1<<20 {
+		return fmt.Errorf("%s in %s still has %d bytes after a restart", logs[0], data, info.Size())
+	}
+	return err
 }
 
 func (c *cluster) used() (leader, follower time.Duration, err error) {

@@ -4,9 +4,14 @@
 //	       [-rounds 5] [-for 2s] [-apart 1ms] [-variants NAME,…] [-profiles DIRECTORY] [-v] [ROW…]
 //
 // One system is a cluster of three rsqld processes. The other one is PostgreSQL with two standbys, of which one must
-// acknowledge a commit, or with -other a cluster of another build of rsqld. All clients use database/sql and TLS on
-// loopback. PostgreSQL runs at READ COMMITTED, which favours it. Both builds of rsqld are used through the driver in
-// this command, unless -other-client names a build of the command with another one.
+// acknowledge a commit, or with -other a cluster of another build of rsqld. All clients use TLS on loopback, and
+// all but those of http use database/sql. PostgreSQL runs at READ COMMITTED, which favours it. Both builds of rsqld
+// are used through the driver in this command, unless -other-client names a build of the command with another one.
+//
+// The database is an ordinary one: it has a trigger, a full-text table, random keys and JSON documents. Fresh rows in
+// the write-ahead log would hide costs, so it is checkpointed before the first row: the nodes of rsqld are restarted,
+// and PostgreSQL runs VACUUM ANALYZE and CHECKPOINT. The answers to the queries on these tables must equal what this
+// command computes. The workload http uses the libSQL API of rsqld over HTTPS, and the usual protocol of PostgreSQL.
 //
 // The round trip of a row delays only its clients. -apart delays every packet of both systems, also between their
 // servers, as a real network does. It needs root and the command ip, and runs in a network namespace of its own.

@@ -34,8 +34,9 @@ type host struct {
 
 type process struct {
 	*launch.Process
-	name   string
-	server bool // it runs until the host is closed
+	name    string
+	server  bool // it runs until the host is closed
+	command *exec.Cmd
 }
 
 func newHost() (*host, error) {
@@ -93,8 +94,27 @@ func (h *host) start(p *process, command *exec.Cmd, user *syscall.Credential) (e
 		}
 		return fmt.Errorf("starting %s: %w", p.name, err)
 	}
+	p.command = command
 	h.processes = append(h.processes, p)
 	return nil
+}
+
+// restart stops the server with a process id, and starts it with the same arguments as the user of this program.
+func (h *host) restart(pid int) (*process, error) {
+	h.mu.Lock()
+	i := slices.IndexFunc(h.processes, func(p *process) bool { return p.server && p.PID() == pid })
+	if i < 0 {
+		h.mu.Unlock()
+		return nil, fmt.Errorf("no server has the process id %d", pid)
+	}
+	p := h.processes[i]
+	h.processes = slices.Delete(h.processes, i, i+1)
+	err := p.stop()
+	h.mu.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	return h.serve(p.name, nil, p.command.Path, p.command.Args[1:]...)
 }
 
 // await waits until a check succeeds, unless a server ends.

@@ -234,6 +234,15 @@ func (p *postgres) check() error {
 	return err
 }
 
+// checkpoint also does the work that autovacuum would do later.
+func (p *postgres) checkpoint(*host) error {
+	db, err := p.open(p.primary, "")
+	if err != nil {
+		return err
+	}
+	return errors.Join(execute(db, []string{"VACUUM ANALYZE", "CHECKPOINT"}), db.Close())
+}
+
 // used tells nothing, because the processes of PostgreSQL come and go.
 func (p *postgres) used() (leader, follower time.Duration, err error) { return 0, 0, nil }
 

@@ -125,8 +125,11 @@ func rates(samples []sample) string {
 	return fmt.Sprintf("%s (%s–%s)", grouped(median(samples, sample.rate)), grouped(slowest.rate()), grouped(fastest.rate()))
 }
 
-// grouped rounds a rate and separates its thousands.
+// grouped rounds a rate and separates its thousands. A low rate keeps one decimal.
 func grouped(rate float64) string {
+	if rate < 100 {
+		return fmt.Sprintf("%.1f", rate)
+	}
 	text := fmt.Sprintf("%.0f", rate)
 	for i := len(text) - 3; i > 0; i -= 3 {
 		text = text[:i] + "," + text[i:]

@@ -85,7 +85,7 @@ func TestTable(t *testing.T) {
 		[2][]sample{of(9e6, 10, 3e6, 2e6), of(1000, 2e6, 2e6, 2e6)})
 	want := "| workload | clients | rsqld, per second | PostgreSQL 18, per second | ratio |" +
 		" median, ms | 99th percentile, ms |\n|---|---|---|---|---|---|---|\n" +
-		"| `tpcb` with `txlock=concurrent`, 1ms to the clients | 64 | 1,250,000 (5–4,500,000) | 1,000,000 (500–1,000,000) |" +
+		"| `tpcb` with `txlock=concurrent`, 1ms to the clients | 64 | 1,250,000 (5.0–4,500,000) | 1,000,000 (500–1,000,000) |" +
 		" 1.25 | 1.000 / 1.000 | 1000.000 / 1000.000 |\n"
 	if got != want {
 		t.Errorf("got\n%swant\n%s", got, want)

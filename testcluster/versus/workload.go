@@ -14,6 +14,9 @@ type workload struct {
 	table  string // receives new rows, if it is set
 	rows   int    // that an operation adds to the table
 	do     func(*sql.DB, *rand.Rand) error
+
+	onPostgres func(*sql.DB, *rand.Rand) error       // replaces do on PostgreSQL, if it is set
+	overHTTP   func(*libSQLClient, *rand.Rand) error // replaces do on rsqld, if it is set
 }
 
 var workloads = map[string]workload{
@@ -45,6 +48,27 @@ var workloads = map[string]workload{
 		_, err := number(db, "SELECT count(*) + max(balance) + min(length(filler)) FROM account WHERE id > $1 AND id <= $2", from, from+accounts/10)
 		return err
 	}},
+	"distinct": {detail: " of 200,000 random keys", do: countVisitors},
+	"in":       {detail: " a subquery of 100,000 rows", do: countInSubquery},
+	"group":    {detail: " of 200,000 rows", do: groupByPage},
+	"offset":   {detail: " of 150,000 sorted rows", do: readDeepPage},
+	"json":     {detail: " field of 20,000 documents", do: filterByField},
+	"search": {
+		detail: " in 20,000 texts",
+		do:     search("SELECT rowid AS id FROM article WHERE article MATCH $1 ORDER BY rank"),
+		onPostgres: search(`SELECT id FROM article, to_tsquery('simple', $1) q WHERE words @@ q
+			ORDER BY ts_rank(words, q) DESC`),
+	},
+	"http": {
+		detail:   " read by key",
+		overHTTP: func(c *libSQLClient, r *rand.Rand) error { return readVisitor(r, c.text) },
+		onPostgres: func(db *sql.DB, r *rand.Rand) error {
+			return readVisitor(r, func(query string, id int) (text string, err error) {
+				err = db.QueryRow(query, id).Scan(&text)
+				return text, err
+			})
+		},
+	},
 	// bulk stores 100 rows with one statement, as an ORM does with a slice.
 	"bulk": {detail: " of 100 rows", table: "note", rows: 100, do: func(db *sql.DB, r *rand.Rand) error {
 		args := make([]any, 0, 200)
