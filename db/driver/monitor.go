@@ -15,17 +15,12 @@ type waitMonitor struct {
 	ask func(waiting.Question) (contact.Answer, error)
 	// background runs a function unless the Connector is closed.
 	background func(func())
+	distances  *distances
 
 	mu   sync.Mutex // guards the fields below
 	list *waiting.List
 	// isActive is set while a check is planned or runs.
 	isActive bool
-}
-
-func (m *waitMonitor) noteRoundTrip(took time.Duration) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.list.NoteRoundTrip(took)
 }
 
 // begin begins the wait of a request. The caller passes it to end.
@@ -35,7 +30,8 @@ func (m *waitMonitor) begin(r *waiting.Request) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.list.Add(r, time.Now()); !m.isActive {
+	m.list.Add(r, time.Now(), time.Duration(m.distances.nearest.Load()))
+	if !m.isActive {
 		m.plan(waiting.Patience)
 	}
 }

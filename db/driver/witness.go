@@ -61,10 +61,9 @@ func (c *Connector) askAbout(q waiting.Question) (contact.Answer, error) {
 // isResponsive reports whether a kept witness answers a ping about as fast as a new one would connect. A question may
 // wait for an election, so its own limit would notice a paused witness much later.
 func (c *Connector) isResponsive(w *witness) bool {
-	took, _ := c.streams.dialTime(w.address)
 	w.request++
 	ping := &sqlpb.ClientFrame{Frame: &sqlpb.ClientFrame_Ping{Ping: &sqlpb.Ping{Id: w.request}}}
-	_, _, err := exchange(w.stream, Stagger+took, ping)
+	_, _, err := exchange(w.stream, Stagger+c.distances.of(w.address).newestDial, ping)
 	return err == nil
 }
 

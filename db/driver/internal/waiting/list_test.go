@@ -38,8 +38,8 @@ func TestWhoLeaves(t *testing.T) {
 		} {
 			l, now := NewList(), time.Now()
 			r, elsewhere := &Request{Node: 1, Stake: test.stake}, &Request{Node: 2, Stake: test.stake}
-			l.Add(r, now)
-			l.Add(elsewhere, now)
+			l.Add(r, now, 0)
+			l.Add(elsewhere, now, 0)
 			now = now.Add(time.Minute)
 			q := Question{Node: 1, asked: now}
 			if test.isLong {
@@ -56,7 +56,7 @@ func TestWhoLeaves(t *testing.T) {
 // Another read may have been the one that computed.
 func TestLongReadLeavesWhenNoneComputes(t *testing.T) {
 	l, now := NewList(), time.Now()
-	l.Add(&Request{Node: 1, Stake: WorkAtNode}, now)
+	l.Add(&Request{Node: 1, Stake: WorkAtNode}, now, 0)
 	now = now.Add(longRequest)
 	for i, answer := range []contact.Answer{{Heard: true}, {Hangs: true, Computes: true}, {Hangs: true}} {
 		if leaving := l.Answered(Question{Node: 1, asked: now}, answer, now); (len(leaving) == 1) != (i == 2) {
@@ -68,9 +68,9 @@ func TestLongReadLeavesWhenNoneComputes(t *testing.T) {
 func TestAnswerSparesLaterTransaction(t *testing.T) {
 	l, now := NewList(), time.Now()
 	early, late := &Request{Node: 1, Stake: Transaction}, &Request{Node: 1, Stake: Transaction}
-	l.Add(early, now)
+	l.Add(early, now, 0)
 	q := nextQuestion(l, &now)
-	l.Add(late, now.Add(time.Millisecond))
+	l.Add(late, now.Add(time.Millisecond), 0)
 	if leaving := l.Answered(q, contact.Answer{}, now.Add(time.Second)); len(leaving) != 1 || leaving[0] != early {
 		t.Errorf("%v leave", leaving)
 	}
@@ -79,16 +79,25 @@ func TestAnswerSparesLaterTransaction(t *testing.T) {
 func TestQuestionsAreFew(t *testing.T) {
 	for name, test := range map[string]struct{ arrivals, most int }{"a long write": {0, 30}, "overload": {20, 180}} {
 		l, now, questions := NewList(), time.Now(), 0
-		l.Add(&Request{Node: 1, Stake: WorkAtLeader}, now)
+		l.Add(&Request{Node: 1, Stake: WorkAtLeader}, now, 0)
 		for end := now.Add(time.Minute); now.Before(end); questions++ {
 			q := nextQuestion(l, &now)
 			l.Answered(q, contact.Answer{Heard: true}, now)
 			for range test.arrivals {
-				l.Add(&Request{Node: 1, Stake: WorkAtNode}, now)
+				l.Add(&Request{Node: 1, Stake: WorkAtNode}, now, 0)
 			}
 		}
 		if questions > test.most {
 			t.Errorf("%s causes %d questions in a minute", name, questions)
 		}
+	}
+}
+
+func TestPatienceGrowsWithDistance(t *testing.T) {
+	l, now := NewList(), time.Now()
+	begun := now
+	l.Add(&Request{Node: 1, Stake: WorkAtNode}, now, 100*time.Millisecond)
+	if waited := nextQuestion(l, &now).asked.Sub(begun); waited != 600*time.Millisecond {
+		t.Errorf("the first question is due after %v", waited)
 	}
 }
