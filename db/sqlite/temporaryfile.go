@@ -29,6 +29,8 @@ type temporaryFile struct {
 	vfs   *vfs
 	name  uintptr // C memory; SQLite uses it until the file is closed
 	taken int64   // bytes reserved with TempSpace.Take
+	// isTree reports that the file belongs to a temporary B-tree of one statement.
+	isTree bool
 }
 
 // tempNumber makes names unique within the process.
@@ -36,7 +38,7 @@ var tempNumber atomic.Int64
 
 // openTemp opens a temporary file in the connection's directory.
 func (v *vfs) openTemp(tls *libc.TLS, file uintptr, flags int32, outFlags uintptr) int32 {
-	t := &temporaryFile{vfs: v}
+	t := &temporaryFile{vfs: v, isTree: flags&lib.SQLITE_OPEN_TRANSIENT_DB != 0}
 	// SQLite expects URI parameters after the name. Two zero bytes mean that there are none.
 	t.name = allocString(tls, filepath.Join(v.tempDir, fmt.Sprintf("sqlite-%d", tempNumber.Add(1)))+"\x00")
 	if t.name == 0 {
@@ -67,6 +69,9 @@ func (t *temporaryFile) write(tls *libc.TLS, file, buffer uintptr, n int32, offs
 			return lib.SQLITE_FULL
 		}
 		t.taken += grows
+	}
+	if t.isTree {
+		spillTree(tls)
 	}
 	return function[transferMethod](t.base.FxWrite)(tls, file, buffer, n, offset)
 }
