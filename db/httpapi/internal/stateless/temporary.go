@@ -12,7 +12,7 @@ import (
 // the same name. Only an error makes it parse the texts.
 type Temporaries struct {
 	last    string
-	earlier []string // the other texts of the transaction of last; an empty one stands for earlier requests
+	earlier []string // the other texts of the transaction of last; an empty one means earlier requests
 	isLost  bool
 }
 
@@ -31,7 +31,7 @@ func (t *Temporaries) Fail(isDenied, inTransaction bool) {
 	undoes := !inTransaction && len(t.earlier) > 0
 	// The texts of an earlier request are unknown, but a node denies the end of a transaction for a temporary object.
 	mayHide := undoes && isDenied && t.earlier[0] == ""
-	if createsTemporary(t.last) || mayHide || undoes && slices.ContainsFunc(t.earlier, createsTemporary) {
+	if createsTemporary(t.last) || mayHide || (undoes && slices.ContainsFunc(t.earlier, createsTemporary)) {
 		t.isLost = true
 	}
 }
