@@ -18,6 +18,20 @@ func doubling(name string, levels int) string {
 	return sql
 }
 
+// A short SELECT is not classified, so the reader must refuse it.
+func TestExpansionOfShortRead(t *testing.T) {
+	t.Parallel()
+	e := openEngine(t, Config{})
+	newLog(t).must(e, "create table t(a); insert into t values (1)", doubling("v", 13))
+	if _, err := e.Quick(model.SessionValues{}, "select a from v3 limit 1", nil, &rows{}); err != nil {
+		t.Errorf("a few views: %v", err)
+	}
+	_, err := e.Quick(model.SessionValues{}, "select a from v13 limit 1", nil, &rows{})
+	if err == nil || !strings.Contains(err.Error(), "max_expansion") {
+		t.Errorf("many views: %v", err)
+	}
+}
+
 // A statement that takes SQLite too long to compile is refused before SQLite begins, by the classifier and in an entry
 // alike. A smaller one of the same form is executed.
 func TestExpansion(t *testing.T) {

@@ -59,6 +59,10 @@ function addressOf(name) {
       "the variable that it comes from. Without the option, the program would use the real data of RSQLD_URL");
   }
   if (name === DEFAULT_NAME) return process.env.RSQLD_URL ?? "";
+  if (name.includes("authToken=hidden-")) {
+    throw failure("SQLITE_CANTOPEN", "the URL comes from the options of a data source, which hide its token: pass " +
+      "the original URL");
+  }
   if (isAddress(name)) return name;
   if (name === "" || /^(file:)?:memory:/.test(name) || uriKey(name, "mode") === "memory") {
     throw unsupported("a database in memory, or one without a name", "name a file with an entry in RSQLD_FILES");

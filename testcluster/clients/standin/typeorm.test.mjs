@@ -92,6 +92,7 @@ test("a data source shows no token, and a copy of its options has the same datab
     const copy = await dataSource({ ...source.options }).initialize();
     assert.deepEqual(await copy.query("SELECT n FROM item"), [{ n: 1 }]);
   }
+  assert.throws(() => dataSource({ url: `${db.options.url}0` }), /pass the original URL/); // as in a worker
 });
 
 test("an unawaited write, and that of another request, outlast a rollback", async () => {
