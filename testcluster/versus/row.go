@@ -30,7 +30,7 @@ type row struct {
 // standardRows are measured if no row is named.
 var standardRows = strings.Fields(`insert:1 insert:64 bulk:4 read:1 read:16 read:64
 	read:1:session read:16:session read:64:session join:16 sorted:16 report:4
-	distinct:4 in:4 group:4 offset:4 search:16 json:4 http:16
+	distinct:1 in:1 group:1 offset:1 search:16 json:1 http:16
 	ycsb_a:16 ycsb_e:16 large:4 create:1 create:64:concurrent:1ms tpcb:1 tpcb:64 tpcb:64:concurrent
 	smallbank:16 smallbank:16:1ms read_write:16 tpcc:32:1ms gorm:32:1ms queue:32:1ms claim:32:1ms`)
 
