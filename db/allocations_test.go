@@ -53,8 +53,9 @@ func TestAllocations(t *testing.T) {
 		}},
 	} {
 		got := math.Inf(1)
-		for range 10 { // the periodic work of the node adds to some rounds
-			got = min(got, testing.AllocsPerRun(40, test.run))
+		// The periodic work of the node adds to a round. They are short, so that some have none even on a slow machine.
+		for range 80 {
+			got = min(got, testing.AllocsPerRun(5, test.run))
 		}
 		t.Logf("%s makes %v allocations", test.name, got)
 		if got > test.most {
