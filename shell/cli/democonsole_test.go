@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"log/slog"
 	"net/http"
@@ -93,4 +94,27 @@ func TestDemoConsole(t *testing.T) {
 		}
 	}
 	t.Error("the stream has ended with the last node")
+}
+
+// The console leaves a dead node also for one that knows no leader.
+func TestDemoConsoleWithoutLeader(t *testing.T) {
+	c, err := testcluster.Start(t.Context(), testcluster.Config{Nodes: 3, Dir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		if err := c.Close(); err != nil {
+			t.Error(err)
+		}
+	}()
+	entry, last := c.Node(1), c.Node(3)
+	if err := errors.Join(c.Kill(2), c.Kill(1)); err != nil {
+		t.Fatal(err)
+	}
+	for tick := time.Tick(20 * time.Millisecond); last.Status().Raft.Leader != 0; {
+		<-tick
+	}
+	if (&servedDemo{Cluster: c}).connected(entry) != last {
+		t.Error("the console does not use the last node")
+	}
 }
